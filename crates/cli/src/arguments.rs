@@ -38,7 +38,9 @@ pub(crate) fn normalise(arguments: impl Iterator<Item = OsString>) -> Result<Vec
     for text in texts {
         let text = text?;
         let single = matches!(text.as_bytes(), [b'-', first, second, ..] if first.is_ascii_alphabetic() && *second != b'=');
-        out.push(if single { format!("-{text}") } else { text });
+        // As in kubectl.
+        let is_format = matches!(text.as_str(), "-ojson" | "-oyaml" | "-owide" | "-ocsv");
+        out.push(if single && !is_format { format!("-{text}") } else { text });
     }
     Ok(out)
 }

@@ -59,8 +59,8 @@ pub(crate) fn through_kubectl() -> Command {
     ctl::command().name(crate::arguments::KUBECTL_PLUGIN).version(version::LINE)
 }
 
-/// Runs the selected subcommand.
-pub(crate) fn run(matches: &ArgMatches) -> Outcome {
+/// Runs the selected subcommand. `all_commands` builds the tree to complete.
+pub(crate) fn run(matches: &ArgMatches, all_commands: fn() -> Command) -> Outcome {
     match matches.subcommand() {
         Some(("demo", m)) => demo::PROGRAM.start(m),
         Some(("all-in-one", m)) => all_in_one::PROGRAM.start(m),
@@ -81,7 +81,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         Some(("simulate", m)) => simulate::run(m),
         Some(("ctl", m)) => ctl::run(m),
         Some(("version", m)) => version::run(m),
-        Some(("completions", m)) => completions::run(m, crate::overview::all(false)),
+        Some(("completions", m)) => completions::run(m, all_commands()),
         _ => Err(Failure::Usage(format!("no subcommand given\n\n{}", tree().render_help()))),
     }
 }

@@ -64,7 +64,7 @@ fn main() -> ExitCode {
         }
     };
     finish(match kind {
-        Tree::Main => command::run(&matches),
+        Tree::Main => command::run(&matches, || overview::all(false)),
         Tree::Kubectl => ctl::run_through_kubectl(&matches, program),
     })
 }

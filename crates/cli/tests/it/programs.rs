@@ -225,7 +225,7 @@ fn all_refused(cases: &[Refused]) {
 fn what_cannot_be_used_is_refused_without_side_effects() {
     const SHARD: &str = "--provider-addr=127.0.0.1:1";
     all_refused(&[
-        (&[], "subcommand"),
+        (&[], "Everyday commands"),
         (&["fly"], "fly"),
         (&["provider"], "subcommand"),
         (&["provider", "moon"], "moon"),

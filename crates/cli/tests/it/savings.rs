@@ -35,7 +35,7 @@ fn a_fleet_has_a_row_for_each_cluster_as_a_table_and_as_csv() {
     assert!(table.lines().count() < 20, "{table}");
     assert_has(&table, &["\neast ", "\n+west ", "from tighter packing", "Evictions:"]);
     // A spreadsheet would take the name for a formula.
-    assert_has(&csv, &["east,", "'+west,"]);
+    assert_has(&csv, &["\"east\",5,3,", "\"'+west\",5,3,"]);
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn saved_clusters_get_one_report_with_their_shared_commitments() {
     let [east, west] = ["east", "west"].map(|name| format!("--cluster={name}={}", example("cluster.yaml")));
     let (prices, policy) = (example("prices.csv"), example("policy.yaml"));
     let output = run(&["savings", &east, &west, "--prices", &prices, "--policy-file", &policy]);
-    assert_has(&stdout(&output), &["For 2 clusters", "With the policy", "Sharing:", "Cluster west"]);
+    assert_has(&stdout(&output), &["For 2 clusters", "With the policy", "Sharing:", "\nwest "]);
     assert_has(&stderr(&run(&["savings", &east, "--policy-file", &prices])), &["prices.csv"]);
 }
 

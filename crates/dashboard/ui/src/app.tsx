@@ -109,7 +109,11 @@ function Menu({ screen, isLimited }: { screen: string; isLimited: boolean }): VN
                 <Icon name={path} /> {title}
               </a>
             ))}
-          {group === "System" && hasLogin && <button class="link" onClick={() => void logOut()}>Log out</button>}
+          {group === "System" && hasLogin && (
+            <button class="link" onClick={() => void logOut()}>
+              Log out
+            </button>
+          )}
         </div>
       ))}
     </nav>

@@ -28,9 +28,16 @@ commitments:
     const sum = (values: number[]) => values.reduce((sum, value) => sum + value, 0);
     await expect(async () => {
       const metrics = await text(`http://${await program.ready("shard-metrics")}/metrics`);
-      const [header = [], ...rows] = (await text(`${url}api/v1/export/cost.csv?by=cluster`)).trim().split(/\r?\n/).map((line) => line.split(","));
+      const [header = [], ...rows] = (await text(`${url}api/v1/export/cost.csv?by=cluster`))
+        .trim()
+        .split(/\r?\n/)
+        .map((line) => line.split(","));
       const change = { kind: "loseSpot" };
-      const post = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ changes: [change] }) };
+      const post = {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ changes: [change] }),
+      };
       const places = {
         metric: Number(/^bigfleet_shard_dollars_per_hour (\S+)/m.exec(metrics)?.[1]),
         ctl: JSON.parse(lab.run("ctl", "cost", `--shard=${shard}`, "--output=json")).at(-1).dollars_per_hour,
@@ -66,21 +73,32 @@ commitments:
 test("the comparison shows both times of a NodePool, and says when there is too little data", async ({ lab, page }) => {
   const { url, shard } = await lab.allInOne([offer("large", 1, 0.4)]);
   const operator = lab.operator(shard, "prod");
-  for (const [takenOver, dollarsPerHour, manager] of [[false, 2, "karpenter"], [true, 1.5, "bigfleet"]] as const) {
+  for (const [takenOver, dollarsPerHour, manager] of [
+    [false, 2, "karpenter"],
+    [true, 1.5, "bigfleet"],
+  ] as const) {
     const nodePools = [{ name: "web", takenOver, dollarsPerHour, pods: 10, requestedMillis: 40_000 }];
     operator.reports({ needs: [], placement: true, workloadReport: { nodePools } });
-    await eventually(url, "/comparison", ({ pools }) => pools?.[0]?.[manager]?.dollarsPerHour).toBeCloseTo(dollarsPerHour);
+    await eventually(url, "/comparison", ({ pools }) => pools?.[0]?.[manager]?.dollarsPerHour).toBeCloseTo(
+      dollarsPerHour,
+    );
   }
   await page.goto(`${url}cost`);
   const row = card(page, "Before and after the takeover").getByRole("row", { name: /^web/ });
   for (const text of ["$2.00/h$1.50/h", "Too little data"]) await expect(row).toContainText(text);
   await inspect(page, "comparison", ["light", "dark", "narrow"]);
-  expect(lab.run("ctl", "compare", `--shard=${shard}`)).toMatch(/web +Karpenter .* 40\.0 +2\.0.*\n.*BigFleet .*too little data/);
+  expect(lab.run("ctl", "compare", `--shard=${shard}`)).toMatch(
+    /web +Karpenter .* 40\.0 +2\.0.*\n.*BigFleet .*too little data/,
+  );
   const limited = await lab.dashboard(`--shard-addr=${shard}`, "--clusters=other");
   expect((await api(limited, "/comparison")).pools ?? []).toEqual([]);
 });
 
-test("a year can be typed into the time filter, and a refused download says why", async ({ lab, page, expectedErrors }) => {
+test("a year can be typed into the time filter, and a refused download says why", async ({
+  lab,
+  page,
+  expectedErrors,
+}) => {
   const { url } = await lab.allInOne([offer("large", 1, 0.4)]);
   await page.goto(`${url}actions`);
   await page.getByLabel("From").fill("0002-01-01T10:00");

@@ -20,6 +20,7 @@ const OURS: [&str; 46] = [
     "bigfleet.v1alpha1.NodeEvidence",
     "bigfleet.v1alpha1.NodeLoad",
     "bigfleet.v1alpha1.NodeObservation",
+    "bigfleet.v1alpha1.NodePoolActivity",
     "bigfleet.v1alpha1.NodeReport",
     "bigfleet.v1alpha1.NodeUsage",
     "bigfleet.v1alpha1.NodeUsage.KeptFor",
@@ -70,6 +71,7 @@ fn is_in_our_files(owner: &str) -> bool {
         include_str!("../../proto/bigfleet/v1alpha1/workloadinspect.proto"),
         include_str!("../../proto/bigfleet/v1alpha1/coordinatoradmin.proto"),
         include_str!("../../proto/bigfleet/v1alpha1/certificates.proto"),
+        include_str!("../../proto/bigfleet/v1alpha1/tunnel.proto"),
     ];
     let outer = owner.strip_prefix("bigfleet.v1alpha1.").and_then(|name| name.split('.').next());
     let declarations = files

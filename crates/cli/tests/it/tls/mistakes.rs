@@ -76,7 +76,7 @@ fn doctor_names_each_seeded_fault() {
     assert!(passed.len() > 12 && others.len() == 1, "{healthy}");
     assert_says(others[0], &["WARN", "no limit"]);
 
-    assert_says(&fleet.ctl(1, "east", &["doctor"]), &["FAIL", "role readonly or admin", "cluster/east"]);
+    assert_says(&fleet.ctl(1, "shard-0", &["doctor"]), &["FAIL", "readonly", "shard/shard-0"]);
     let wrong_server = format!("--shard={}", fleet.provider_addr);
     let ctl = |flags: Vec<String>, target: &str| {
         let mut command = bigfleet(&["ctl", "doctor", target]);

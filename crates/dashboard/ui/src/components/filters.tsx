@@ -112,7 +112,10 @@ export function CsvLink({ view, params, name = view }: { view: string; params: P
       const { error, hint } = (await response.json()) as Schema<"Problem">;
       return [error, hint].filter(Boolean).join("; ");
     }
-    const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(await response.blob()), download: file });
+    const link = Object.assign(document.createElement("a"), {
+      href: URL.createObjectURL(await response.blob()),
+      download: file,
+    });
     link.click();
     URL.revokeObjectURL(link.href);
     return "";
@@ -126,7 +129,11 @@ export function CsvLink({ view, params, name = view }: { view: string; params: P
       <a class="button" href={url} download={file} onClick={click}>
         Download CSV
       </a>
-      {error && <p role="alert" class="small">Not downloaded: {error}.</p>}
+      {error && (
+        <p role="alert" class="small">
+          Not downloaded: {error}.
+        </p>
+      )}
     </>
   );
 }

@@ -67,7 +67,6 @@ export function NeedTable({ rows, empty }: Props<Schema<"Need">>): VNode {
   );
 }
 
-
 const DETAILS = new Map([
   ["not_found", "the provider does not know this machine"],
   ["unimplemented", "the provider does not support this operation"],
@@ -81,7 +80,8 @@ function summary(action: Schema<"Action">): string {
   if (action.outcome !== "success" && action.detail) return DETAILS.get(action.detail) ?? action.detail;
   if (!action.need || action.kind === "Preempt") return action.why ?? "";
   const size = resources(action.shape);
-  const purpose = action.purpose ?? `pods${size && ` of up to ${size}`} at priority ${count(action.priority)} need a node`;
+  const purpose =
+    action.purpose ?? `pods${size && ` of up to ${size}`} at priority ${count(action.priority)} need a node`;
   return action.why ? `${purpose}; ${action.why}` : purpose;
 }
 
@@ -145,7 +145,15 @@ export function ActionTable({ rows, empty }: Props<Schema<"Action">>): VNode {
         ["Time", (action) => <Clock of={action.time} />],
         ["Action", (action) => <b>{action.kind}</b>],
         ["Outcome", (action) => <Status of={action.outcome} />],
-        ["Machine", ({ machine, node }) => (<><Name of="machine" id={machine} />{node && node !== machine && <p class="muted small name below">Node {node}</p>}</>)],
+        [
+          "Machine",
+          ({ machine, node }) => (
+            <>
+              <Name of="machine" id={machine} />
+              {node && node !== machine && <p class="muted small name below">Node {node}</p>}
+            </>
+          ),
+        ],
         ["Cluster", (action) => <Name of="cluster" id={action.cluster} />],
         ["List price", (action) => price(action.chosen?.pricePerHour), "number"],
         ["Why", (action) => sentence(summary(action)), "prose"],

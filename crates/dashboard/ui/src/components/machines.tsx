@@ -97,7 +97,11 @@ export function MachineTable({ rows, empty }: Props): VNode {
           ({ id, node }) => (
             <>
               <Name of="machine" id={id} />
-              {node?.name && <p class="muted small name below" title={node.name}>Node {node.name}</p>}
+              {node?.name && (
+                <p class="muted small name below" title={node.name}>
+                  Node {node.name}
+                </p>
+              )}
             </>
           ),
           "subject",

@@ -23,9 +23,28 @@ function column(title: string, show: (period: Period) => string): Column<Pool> {
 }
 
 const COLUMNS: Column<Pool>[] = [
-  ["Pool", ({ pool, cluster }) => (<><span class="name">{pool}</span><p class="muted small name below">{cluster}</p></>)],
-  ["With", () => (<><p class="muted">Karpenter</p><p>BigFleet</p></>)],
-  column("Recorded", ({ hours, gapHours }) => duration(hours * 3600) + (gapHours > 0 ? `, gaps ${duration(gapHours * 3600)}` : "")),
+  [
+    "Pool",
+    ({ pool, cluster }) => (
+      <>
+        <span class="name">{pool}</span>
+        <p class="muted small name below">{cluster}</p>
+      </>
+    ),
+  ],
+  [
+    "With",
+    () => (
+      <>
+        <p class="muted">Karpenter</p>
+        <p>BigFleet</p>
+      </>
+    ),
+  ],
+  column(
+    "Recorded",
+    ({ hours, gapHours }) => duration(hours * 3600) + (gapHours > 0 ? `, gaps ${duration(gapHours * 3600)}` : ""),
+  ),
   column("List prices", (period) => perHour(period.dollarsPerHour)),
   column("Requested cores", (period) => count(period.requestedCores)),
   column("Evictions per 1,000 pod hours", (period) => count(period.evictionRate)),
@@ -46,7 +65,13 @@ export function Comparison(): VNode | null {
             : `For equal requests, the NodePools that can be compared cost ${dollars(Math.abs(savingPerHour) * HOURS_A_MONTH)} a month ${savingPerHour < 0 ? "more" : "less"} than with Karpenter.`}
         </p>
       </Text>
-      <Table label="Comparison with Karpenter" rows={pools} id={({ cluster, pool }) => `${cluster} ${pool}`} columns={COLUMNS} empty="" />
+      <Table
+        label="Comparison with Karpenter"
+        rows={pools}
+        id={({ cluster, pool }) => `${cluster} ${pool}`}
+        columns={COLUMNS}
+        empty=""
+      />
     </Card>
   );
 }

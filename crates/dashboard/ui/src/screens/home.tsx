@@ -33,9 +33,11 @@ function Findings({ overview, isStale }: { overview: Answer<"/overview">; isStal
         <ToneIcon tone={tone} />
         <h2>{verdict}</h2>
         <p>
-          {isStale ? "The dashboard does not answer, so the findings may be old." : overview.verdict === "ok" && overview.findings.length > 0
-            ? "Nothing is failing."
-            : meaning[overview.verdict]}
+          {isStale
+            ? "The dashboard does not answer, so the findings may be old."
+            : overview.verdict === "ok" && overview.findings.length > 0
+              ? "Nothing is failing."
+              : meaning[overview.verdict]}
         </p>
         <p class="checked">
           Checked at <Clock of={overview.queriedAt} />

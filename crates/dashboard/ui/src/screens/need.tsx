@@ -118,7 +118,10 @@ function Decision({ detail: { need, fitting } }: { detail: Detail }): VNode {
       <Facts
         of={{
           Status: <Status of={need.status} />,
-          Holds: need.satisfied && need.claimedMachineCount === 0 ? "no machine of its own; its pods have their nodes" : `${counted(need.claimedMachineCount, "machine")}${coming > 0 ? `, ${count(coming)} of them not delivered yet` : ""}`,
+          Holds:
+            need.satisfied && need.claimedMachineCount === 0
+              ? "no machine of its own; its pods have their nodes"
+              : `${counted(need.claimedMachineCount, "machine")}${coming > 0 ? `, ${count(coming)} of them not delivered yet` : ""}`,
           "This cycle": `${count(need.bootstrapCount)} Idle to join, ${count(need.provisionCount)} to create`,
           Preemption: need.preemption && (
             <>
@@ -193,7 +196,15 @@ function Report({ detail }: { detail: Detail }): VNode {
         <MachineTable rows={machines} empty="It claims no machine." />
       </Card>
       <Card title="Its latest actions">
-        <ActionTable rows={actions} empty={<>None names this Need. Its pods' nodes are among the <a href={href("actions", { cluster: need.clusterId })}>actions of its cluster</a>.</>} />
+        <ActionTable
+          rows={actions}
+          empty={
+            <>
+              None names this Need. Its pods' nodes are among the{" "}
+              <a href={href("actions", { cluster: need.clusterId })}>actions of its cluster</a>.
+            </>
+          }
+        />
       </Card>
       {command && <Command text={command} />}
     </>

@@ -74,7 +74,11 @@ export function Pools(): VNode {
   const params = useParams("cluster", "page");
   const [pools, shards] = [useApi("/pools", params), useApi("/shards")];
   return (
-    <Page title="Pools" question="How full is each pool, what does it cost, and is it being renewed?" tools={<CsvLink view="pools" params={params} />}>
+    <Page
+      title="Pools"
+      question="How full is each pool, what does it cost, and is it being renewed?"
+      tools={<CsvLink view="pools" params={params} />}
+    >
       <Filters>
         <Input label="Cluster" name="cluster" placeholder="id" />
       </Filters>

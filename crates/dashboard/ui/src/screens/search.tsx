@@ -106,7 +106,11 @@ function Results({ q, found }: { q: string; found: Schema<"Found"> }): VNode {
           <NeedTable rows={needs} empty="" />
         </Card>
       )}
-      {actions.length > 0 && (<Card title="Actions" aside={all("actions")}><ActionTable rows={actions} empty="" /></Card>)}
+      {actions.length > 0 && (
+        <Card title="Actions" aside={all("actions")}>
+          <ActionTable rows={actions} empty="" />
+        </Card>
+      )}
       {[pods, workloads, clusters, machines, needs, actions].flat().length === 0 && (
         <NoRows>Nothing matches. A pod is found only by its whole name.</NoRows>
       )}

@@ -162,7 +162,9 @@ export function WhatIf(): VNode {
   const shards = useApi("/shards").data?.shards.map(({ pod }) => pod) ?? [];
   const sessions = useApi("/sessions", { limit: "500" }).data?.sessions ?? [];
   const { drafts } = question;
-  const owner = sessions.find(({ cluster }) => drafts.some((draft) => inputs(draft).includes(CLUSTER) && draft.cluster === cluster));
+  const owner = sessions.find(({ cluster }) =>
+    drafts.some((draft) => inputs(draft).includes(CLUSTER) && draft.cluster === cluster),
+  );
   const shard = owner?.shard ?? (question.shard || (shards[0] ?? ""));
   const show = (question: Question, fragment: string): void => {
     [unsent, latest.current, shown.current] = [question, question, fragment && `#${fragment}`];
@@ -179,7 +181,10 @@ export function WhatIf(): VNode {
     );
     show(question, encodeURIComponent(JSON.stringify({ shard: question.shard, drafts: used })));
     setAnswer("running");
-    const result = await request<Schema<"WhatIf">>("api/v1/what-if", { shard: question.shard, changes: question.drafts.map(toChange) });
+    const result = await request<Schema<"WhatIf">>("api/v1/what-if", {
+      shard: question.shard,
+      changes: question.drafts.map(toChange),
+    });
     if (latest.current === question) setAnswer(result);
   };
   useEffect(() => {

@@ -32,7 +32,11 @@ function Choice({ action }: { action: Schema<"Action"> }): VNode | null {
         </>
       }
     >
-      {why && <Text><p>{sentence(why)}.</p></Text>}
+      {why && (
+        <Text>
+          <p>{sentence(why)}.</p>
+        </Text>
+      )}
       <OfferTable action={action} />
     </Card>
   );
@@ -103,7 +107,11 @@ function Report({ workload, coming, nodes, preemptions }: Schema<"WorkloadDetail
           note={`its share of its nodes; ${dollars(dollarsPerHour * HOURS_A_MONTH)} a month`}
         />
       </Tiles>
-      {preemptions.length > 0 && (<Card title="Machines were preempted from its cluster" aside="in the last hour"><ActionTable rows={preemptions} empty="" /></Card>)}
+      {preemptions.length > 0 && (
+        <Card title="Machines were preempted from its cluster" aside="in the last hour">
+          <ActionTable rows={preemptions} empty="" />
+        </Card>
+      )}
       {coming.length > 0 && <Coming rows={coming} />}
       {choices.map((action, at) => types.indexOf(types[at] ?? "") === at && <Choice key={action.id} action={action} />)}
       <Card title="Its nodes" aside={nodes.length === 20 && "the 20 with the most of its pods"}>

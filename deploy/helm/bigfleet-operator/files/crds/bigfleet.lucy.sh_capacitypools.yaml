@@ -144,6 +144,9 @@ spec:
                   interruption:
                     description: Whether a spot node is drained when its interruption is announced.
                     type: boolean
+                  removeReservedFirst:
+                    description: Whether a due node of a full reservation is removed before it is replaced.
+                    type: boolean
                   unhealthy:
                     description: The conditions for which a node is replaced.
                     items:

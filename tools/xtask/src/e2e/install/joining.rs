@@ -1,10 +1,17 @@
 //! Adds a cluster with a join token, and tries the tokens that must not work.
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 
 use super::super::world::ensure;
-use super::stack::wait_for_session;
 use super::{Installation, NAMESPACE, guide};
+
+pub(super) fn wait_for_session(it: &mut Installation, cluster: &str, pods: usize) -> Result<()> {
+    it.until("the new cluster to connect", |it| {
+        it.pods.ready(pods)?;
+        let sessions = it.shell("kubectl bigfleet sessions --output=json")?;
+        sessions.contains(&format!("{cluster:?}")).then_some(()).context(sessions)
+    })
+}
 
 /// Runs an operator that has no identity yet, with the token that a command prints.
 fn is_refused(it: &Installation, token: &str, because: &str) -> Result<()> {
@@ -23,10 +30,10 @@ fn is_refused(it: &Installation, token: &str, because: &str) -> Result<()> {
     }
 }
 
-pub(super) fn check(it: &mut Installation) -> Result<()> {
+pub(super) fn check(it: &mut Installation, pods: usize) -> Result<()> {
     let install = guide::installing("join-token")?.replace("--kube-context east", "");
     it.shell(&install.replace("join-token east", "join-token north"))?;
-    wait_for_session(it, "north")?;
+    wait_for_session(it, "north", pods)?;
     let through_operator =
         it.shell("kubectl bigfleet sessions --shard-service=bigfleet-operator --output=json")?;
     ensure(through_operator.contains("\"north\"") && !through_operator.contains("\"local\""), || {
@@ -50,7 +57,7 @@ pub(super) fn check(it: &mut Installation) -> Result<()> {
     it.until("the operator to restart", |it| {
         ensure(it.pods.names().any(|pod| !first.iter().any(|old| old == pod)), || "it has not".to_owned())
     })?;
-    wait_for_session(it, "north")?;
+    wait_for_session(it, "north", pods)?;
     it.helm.run(&["uninstall", "bigfleet-operator"])?;
-    it.until("the operator to end", |it| it.pods.ready(first.len() - 1))
+    it.until("the operator to end", |it| it.pods.ready(pods - 1))
 }

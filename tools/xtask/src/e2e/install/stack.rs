@@ -94,7 +94,7 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
     ensure(secret(it, "bigfleet-ca")? == ca, || "the CA was replaced".to_owned())?;
     forget_operator(it)?;
 
-    joining::check(it)?;
+    joining::check(it, PODS)?;
     forget_operator(it)?;
 
     it.shell("bigfleet certs add-cluster east")?;
@@ -102,7 +102,7 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
         "helm install bigfleet-operator deploy/helm/bigfleet-operator -n {NAMESPACE} -f certs/east/values.yaml \
          --set bootstrap.distribution=kubeadm"
     ))?;
-    wait_for_session(it, "east")?;
+    joining::wait_for_session(it, "east", PODS)?;
     outlast_first_certificate(it)?;
     access::replace_key(it)?;
 
@@ -114,14 +114,6 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
     let left = it.kubectl.run(&["get", "secrets", "-n", NAMESPACE, "-o=name"])?;
     ensure(left.is_empty(), || format!("these are left: {left}"))?;
     forget_operator(it)
-}
-
-pub(super) fn wait_for_session(it: &mut Installation, cluster: &str) -> Result<()> {
-    it.until("the new cluster to connect", |it| {
-        it.pods.ready(PODS)?;
-        let sessions = it.shell("kubectl bigfleet sessions --output=json")?;
-        sessions.contains(&format!("{cluster:?}")).then_some(()).context(sessions)
-    })
 }
 
 /// A year later, the certificate in the Helm values has expired, and an upgrade restarts the operator.
@@ -147,7 +139,7 @@ fn outlast_first_certificate(it: &mut Installation) -> Result<()> {
     it.until("the restarted operator to renew its certificate", |it| {
         ensure(stored(it)? != first, || "the ConfigMap is unchanged".to_owned())
     })?;
-    wait_for_session(it, "east")
+    joining::wait_for_session(it, "east", PODS)
 }
 
 /// Deletes what an operator leaves behind for its successor.
