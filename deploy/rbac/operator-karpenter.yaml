@@ -38,6 +38,30 @@ spec:
   validationActions: [Deny]
   paramRef: {name: bigfleet-gate, namespace: bigfleet-system, parameterNotFoundAction: Allow}
 ---
+# It refuses nothing, and should never be deleted. An API server that once has no binding with a Lease as its parameter
+# never reads Leases for a policy again, until it restarts: https://github.com/kubernetes/kubernetes/issues/130887
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: bigfleet-gate-cache
+spec:
+  failurePolicy: Ignore
+  paramKind: {apiVersion: coordination.k8s.io/v1, kind: Lease}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [CREATE], resources: [leases], resourceNames: [bigfleet-gate-probe]}
+  validations:
+    - expression: "true"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: bigfleet-gate-cache
+spec:
+  policyName: bigfleet-gate-cache
+  validationActions: [Audit]
+  paramRef: {name: bigfleet-gate, namespace: bigfleet-system, parameterNotFoundAction: Allow}
+---
 # This one needs no Lease, so it also holds while the operator is down.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -36,7 +36,7 @@ def serve_hosts(prod: Cluster) -> ThreadingHTTPServer:
 
 
 def rack(prod: Cluster) -> None:
-    server, pods = serve_hosts(prod), prod.running()
+    server, pods, claims = serve_hosts(prod), prod.running(), len(prod.claims())
     prod.add_volume("rack")
     Path("hook.sh").write_text(TOOLS + Path("deploy/examples/rack/hook.sh").read_text())
     prod.kubectl("create", "secret", "generic", "rack-access", SYSTEM, "--from-literal=IPMI_PASSWORD=none")
@@ -53,12 +53,14 @@ def rack(prod: Cluster) -> None:
     anywhere = {"nodeSelector": {}}
     prod.deploy("burst", "web", 70, cpu="1800m", spec=anywhere)
     until("the rack is full, and the rest runs in the cloud", lambda: places() == [False] * 2 + [True] * 68)
-    claims = len(prod.claims())
+    say(f"{len(prod.claims()) - claims} cloud nodes were bought for the two pods")
     prod.scale("burst", 60)
-    until("the cloud's nodes go first", lambda: places() == [True] * 60 and len(prod.claims()) == claims - 2)
+    until("the cloud's nodes go first", lambda: places() == [True] * 60 and len(prod.claims()) == claims)
     during(10, "the other pods have stayed", lambda: pods.items() <= prod.running().items())
     prod.kubectl("delete", "deployment", "burst")
-    until("the rack's hosts are released", lambda: not prod.get("nodes", "-l=bigfleet.lucy.sh/provider=rack"))
+    idle = ["kubectl", "bigfleet", "machines", "--capacity=bare-metal", "--state=Idle", "--no-headers"]
+    until("the rack's hosts are released", lambda: run(*idle).count("r740") == 2)
+    prod.kubectl("delete", "nodes", "-l=bigfleet.lucy.sh/provider=rack")
     prod.kubectl("delete", "capacitypool", "rack")
     run("helm", "uninstall", "rack", SYSTEM)
     server.shutdown()

@@ -37,6 +37,32 @@ spec:
   policyName: bigfleet-gate
   validationActions: [Deny]
   paramRef: {name: bigfleet-gate, namespace: {{ include "bigfleet.namespace" . | quote }}, parameterNotFoundAction: Allow}
+{{- /* Helm adopts a kept object only for a release of the same name. */}}
+{{- $kept := dict "name" (printf "bigfleet-gate-cache.%s.%s" .Release.Name .Release.Namespace) "namespace" "" "annotations" (dict "helm.sh/resource-policy" "keep") }}
+---
+# It refuses nothing, and outlives an uninstallation. An API server that once has no binding with a Lease as its parameter
+# never reads Leases for a policy again, until it restarts: https://github.com/kubernetes/kubernetes/issues/130887
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  {{- include "bigfleet.metadataWith" (append $it $kept) | nindent 2 }}
+spec:
+  failurePolicy: Ignore
+  paramKind: {apiVersion: coordination.k8s.io/v1, kind: Lease}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [CREATE], resources: [leases], resourceNames: [bigfleet-gate-probe]}
+  validations:
+    - expression: "true"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  {{- include "bigfleet.metadataWith" (append $it $kept) | nindent 2 }}
+spec:
+  policyName: {{ $kept.name }}
+  validationActions: [Audit]
+  paramRef: {name: bigfleet-gate, namespace: {{ include "bigfleet.namespace" . | quote }}, parameterNotFoundAction: Allow}
 ---
 # This one needs no Lease, so it also holds while the operator is down.
 apiVersion: admissionregistration.k8s.io/v1

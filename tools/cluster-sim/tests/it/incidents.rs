@@ -73,9 +73,9 @@ fn a_freeze_removes_nothing_but_buys_and_ends_by_itself_also_across_restarts() {
         sim.restart(process);
         sim.wait(1200);
     }
-    sim.expect("nodes==4");
+    sim.expect("machines==4");
     assert_eq!((sim.count(is_eviction), sim.problems()), (0, vec!["disruption_frozen".to_owned()]));
-    sim.reach(2400, "nodes==2 running==2");
+    sim.reach(2400, "machines==2 running==2");
 }
 
 #[test]

@@ -25,7 +25,9 @@ fn training(replicas: u32, priority: i32) -> Workload {
 }
 
 fn hosts(world: &World) -> usize {
-    let has_host = |state| !matches!(state, MachineState::Speculative | MachineState::Idle);
+    let has_host = |state| {
+        matches!(state, MachineState::Configuring | MachineState::Configured | MachineState::Draining)
+    };
     world.provider_machines().filter(|machine| has_host(machine.state)).count()
 }
 

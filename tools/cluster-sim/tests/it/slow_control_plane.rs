@@ -1,10 +1,10 @@
 //! A scheduler that lags, and plans that take long.
 
-use bigfleet_cluster_sim::{Event, Process, Workload};
+use bigfleet_cluster_sim::{Event, MachineClass, Process, Workload};
 
 use crate::disruption_kit::{is_cordon, is_eviction};
 use crate::harness::Sim;
-use crate::pools::large;
+use crate::pools::{large, of_type};
 
 #[test]
 fn nothing_is_bought_or_released_while_the_scheduler_catches_up() {
@@ -69,5 +69,26 @@ fn a_plan_that_is_out_of_date_when_it_ends_evicts_nothing() {
         change(&mut sim);
         sim.wait(600);
         sim.expect("evictions==0 running==6");
+    }
+}
+
+#[test]
+fn only_the_pods_that_overflow_a_rack_get_cloud_nodes_while_the_scheduler_fills_it() {
+    for lag in ["0s", "3s", "8s"] {
+        let rack = MachineClass {
+            capacity_type: "bare-metal".to_owned(),
+            ..MachineClass::new("rack", 2, "62", "500Gi", 0.0)
+        };
+        let mut sim = Sim::on(&[rack, MachineClass::new("cloud", 20, "2", "4Gi", 0.04)]);
+        sim.pool("rack", &of_type("rack", "weight: 100"));
+        sim.pool("cloud", &of_type("cloud", ""));
+        sim.world.set_flags("simulator", &format!("--scheduler-lag={lag}")).unwrap();
+        for replicas in [1, 3, 7, 15, 31, 63, 70] {
+            sim.apply(&Workload::deployment("burst", replicas, "1800m"));
+            sim.wait(2);
+        }
+        sim.reach(600, "running==70");
+        sim.wait(120);
+        sim.expect("joins==4");
     }
 }
