@@ -63,7 +63,8 @@ fn an_exclusion_holds_only_for_its_clusters() {
 fn a_freeze_removes_nothing_but_buys_and_ends_by_itself_also_across_restarts() {
     let mut sim = two_clusters(12);
     sim.run(&web(3), 3);
-    sim.set_policy(&format!("freezes: [{{{}}}]", until(&sim, 3600)));
+    let policy = format!("freezes: [{{{}}}]", until(&sim, 3600));
+    sim.set_policy(&policy);
     sim.wait(15);
     sim.kubectl("annotate node node-001 bigfleet.lucy.sh/replace=true");
     sim.kubectl("scale deployment web --replicas=4");
@@ -71,6 +72,7 @@ fn a_freeze_removes_nothing_but_buys_and_ends_by_itself_also_across_restarts() {
     sim.kubectl("scale deployment web --replicas=2");
     for process in [Process::Shard, Process::Operator(0)] {
         sim.restart(process);
+        sim.set_policy(&policy);
         sim.wait(1200);
     }
     sim.expect("machines==4");

@@ -83,8 +83,9 @@ fn only_the_pods_that_overflow_a_rack_get_cloud_nodes_while_the_scheduler_fills_
         sim.pool("rack", &of_type("rack", "weight: 100"));
         sim.pool("cloud", &of_type("cloud", ""));
         sim.world.set_flags("simulator", &format!("--scheduler-lag={lag}")).unwrap();
-        for replicas in [1, 3, 7, 15, 31, 63, 70] {
-            sim.apply(&Workload::deployment("burst", replicas, "1800m"));
+        sim.apply(&Workload::deployment("burst", 1, "1800m"));
+        for replicas in [3, 7, 15, 31, 63, 70] {
+            sim.kubectl(&format!("scale deployment burst --replicas={replicas}"));
             sim.wait(2);
         }
         sim.reach(600, "running==70");

@@ -21,8 +21,8 @@ fn holding(pools: &[Value]) -> Sim {
     class.labels.insert(bigfleet_types::keys::NODE_CLASS.to_owned(), "c0.web".to_owned());
     let mut sim = Sim::on(&[class]);
     sim.create(pools);
-    sim.until(30, |world| world.held_pools(0) == ["web"]);
-    sim.wait(10);
+    sim.wait(40);
+    assert_eq!(sim.world.held_pools(0), ["web"], "{}", sim.world.pool_status(0, "web"));
     sim
 }
 

@@ -65,6 +65,11 @@ impl Karpenter {
         tried
     }
 
+    /// Whether any NodePool is taken over, even before [`Self::refresh`].
+    pub(super) fn has_takeover(&self, config: &Config) -> bool {
+        self.node_pools.values().any(|pool| pool.view().check_takeover(&config.cluster_id).is_ok())
+    }
+
     pub(crate) fn taken(&self, name: &str) -> Option<&NodePool> {
         self.node_pools.get(name).filter(|_| self.taken.contains(name))
     }

@@ -340,7 +340,9 @@ impl Pools {
 
     pub(crate) fn are_in_use(&self, config: &Config) -> bool {
         match config.pools {
-            PoolMode::Auto => self.were_used || !self.objects.is_empty(),
+            PoolMode::Auto => {
+                self.were_used || !self.objects.is_empty() || self.karpenter.has_takeover(config)
+            }
             PoolMode::Required => true,
             PoolMode::Off => false,
         }
