@@ -19,7 +19,9 @@ from cluster import CAPACITY, TYPE, Cluster, during, holds, is_in, name
 
 # The commitment makes m1.large cheaper than c1.large.
 POLICY = {
-    "commitments": [{"name": "m1", "requirements": [is_in(TYPE, "m1.large")], "covers": {"machines": 3}, "dollarsPerHour": 0.2}],
+    "commitments": [
+        {"name": "m1", "requirements": [is_in(TYPE, "m1.large")], "covers": {"machines": 3}, "dollarsPerHour": 0.2}
+    ],
     "reservations": [{"name": "gpus", "machines": 4, "dollarsPerHour": 40}],
 }
 
@@ -143,7 +145,9 @@ def share(prod: Cluster, dev: Cluster) -> None:
     prod.deploy("training", "gpus", 4, spec={"priorityClassName": "urgent"})
     until("the reservation has gone to the higher priority", lambda: have(4, 0))
     rows = run("kubectl", "bigfleet", "workloads", "--cluster=prod")
-    until("its workload is charged for it", lambda: "$40.00" in run("kubectl", "bigfleet", "workloads", "--cluster=prod"))
+    until(
+        "its workload is charged for it", lambda: "$40.00" in run("kubectl", "bigfleet", "workloads", "--cluster=prod")
+    )
     print(rows)
     for cluster in [dev, prod]:
         cluster.kubectl("delete", "deployment", "training")
@@ -170,7 +174,9 @@ def two_clusters(prod: Cluster) -> None:
     say(f"ok    cut off, dev has got a node from its Karpenter after {time.monotonic() - began:.0f} s")
     doctor_says("dev")
     link.is_cut = False
-    until("its nodes are adopted", lambda: all("bigfleet.lucy.sh/pool" in it["metadata"]["labels"] for it in dev.nodes()))
+    until(
+        "its nodes are adopted", lambda: all("bigfleet.lucy.sh/pool" in it["metadata"]["labels"] for it in dev.nodes())
+    )
     look = lambda: pods.items() <= dev.running("app").items() and len(dev.claims("shared")) == 3
     during(30, "no pod is evicted, and no host is left over", look)
 
