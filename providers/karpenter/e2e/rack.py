@@ -6,7 +6,7 @@ from pathlib import Path
 
 from faults import SYSTEM
 from guide import commands, follow
-from tools import from_yaml, run, say, until
+from tools import Json, from_yaml, run, say, until
 
 from cluster import Cluster, during
 
@@ -50,7 +50,7 @@ def rack(prod: Cluster) -> None:
         return sorted(node.startswith("rack") for node in prod.running("burst").values())
 
     # Each host has room for 34 of these pods, and each cloud node for one.
-    anywhere = {"nodeSelector": {}}
+    anywhere: Json = {"nodeSelector": {}}
     prod.deploy("burst", "web", 70, cpu="1800m", spec=anywhere)
     until("the rack is full, and the rest runs in the cloud", lambda: places() == [False] * 2 + [True] * 68)
     say(f"{len(prod.claims()) - claims} cloud nodes were bought for the two pods")

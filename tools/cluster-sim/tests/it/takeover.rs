@@ -1,6 +1,6 @@
 //! BigFleet holds a NodePool only while it can buy for it, and its CapacityPool follows it. No Karpenter runs here.
 
-use bigfleet_cluster_sim::{MachineClass, Process, Workload};
+use bigfleet_cluster_sim::{Event, MachineClass, Process, Workload};
 use serde_json::{Value, json};
 
 use crate::harness::Sim;
@@ -113,10 +113,8 @@ fn nothing_is_bought_for_pods_while_the_policy_is_missing() {
     sim.apply(&large("web", 1));
     sim.wait(100);
     sim.expect("creates==0");
-    assert!(
-        sim.warnings("web")
-            .contains("Karpenter buys for the NodePool web at present, because there is no policy")
-    );
+    let why = "Karpenter buys for the NodePool web at present, because there is no policy";
+    assert_eq!(sim.count(|event| matches!(event, Event::Told { message, .. } if message.contains(why))), 1);
 }
 
 #[test]

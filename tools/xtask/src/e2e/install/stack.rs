@@ -1,6 +1,6 @@
 //! The chart `bigfleet-stack`, by the commands of `docs/install.md`.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
