@@ -31,7 +31,7 @@ pub(crate) enum ToOperator {
 
 enum Message {
     Input(Input),
-    Frame(SessionId, operator_message::Payload),
+    Frame(SessionId, Box<operator_message::Payload>),
 }
 
 /// What a shard has stored.
@@ -144,7 +144,7 @@ impl Shard {
     }
 
     pub(super) fn send(&mut self, now: UnixNanos, session: u64, payload: operator_message::Payload) {
-        self.inbox.send(now, Stream::Session(session), Message::Frame(SessionId(session), payload));
+        self.inbox.send(now, Stream::Session(session), Message::Frame(SessionId(session), payload.into()));
     }
 
     pub(crate) fn next_wake(&self) -> Option<UnixNanos> {
@@ -178,7 +178,7 @@ impl Shard {
                     }
                     self.control.handle(now, input);
                 }
-                Message::Frame(session, payload) => self.receive(now, session, payload),
+                Message::Frame(session, payload) => self.receive(now, session, *payload),
             }
         }
         self.control.poll(now);

@@ -80,7 +80,9 @@ impl Installation {
 
         let sets = Api::<StatefulSet>::namespaced(client.clone(), namespace);
         let sets = sets.list(&ListParams::default().labels(SHARDS)).await.map_err(api_error);
-        let [set] = &sets.context("looking for the shard")?.items[..] else {
+        let mut sets = sets.context("looking for the shard")?.items;
+        sets.retain(|set| !set.name_any().ends_with("-shard-standby"));
+        let [set] = &sets[..] else {
             bail!(
                 "the namespace {namespace} does not have exactly one installation with shards; check --namespace and --kubeconfig"
             );
