@@ -39,9 +39,9 @@ use std::time::Duration;
 use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceAdjustments, PriceChanges, PriceList};
 use bigfleet_types::{MachineId, UnixNanos};
 
+pub(crate) use self::disruption::command::Command;
 use self::disruption::controller::DisruptionController;
 use self::disruption::due::Due;
-pub(crate) use self::disruption::evacuation::Command;
 pub use self::disruption::payback::saving_for_eviction;
 pub use self::disruption::protection::{lasting_protection, volume_protections};
 pub use self::model::activity::{NodePoolPrices, cost_weight};

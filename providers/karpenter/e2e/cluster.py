@@ -33,7 +33,7 @@ def write_types() -> None:
         resources = {"cpu": str(cpu), "memory": f"{gib}Gi"}
         types.append({"name": name, "offerings": offerings, "resources": resources, **system})
         rows.append(f"{name},{cpu},{gib}Gi,{price},{price / 2},on-demand")
-    reserved = offering(ZONES[0], "reserved", 0.001) | {"ReservationCapacity": 4}
+    reserved = offering(ZONES[0], "reserved", 0.001)
     types.append(types[-1] | {"name": RESERVED, "offerings": [reserved]})
     rows.append(f"{RESERVED},{cpu},{gib}Gi,0,,reserved")
     Path("types.json").write_text(json.dumps(types))
@@ -95,6 +95,8 @@ class Cluster:
 
     def start_karpenter(self) -> None:
         flags = [f"--metrics-port={self.port}", f"--health-probe-port={self.port + 1}", "--disable-leader-election"]
+        # kwok has no label for the id of a reservation, without which that feature panics.
+        flags.append("--feature-gates=ReservedCapacity=false")
         command = ["env", f"KUBECONFIG={self.kubeconfig}", str(PROGRAMS / "kwok-karpenter"), *flags]
         self.karpenter = start(f"karpenter-{self.id}", *command, "--instance-types-file-path=types.json")
 

@@ -13,7 +13,7 @@ from select import select
 
 from faults import SYSTEM, doctor_says, kill, start_provider
 from guide import commands, follow
-from tools import Json, run, say, start, until
+from tools import run, say, start, until
 
 from cluster import CAPACITY, TYPE, Cluster, during, holds, is_in, name
 
@@ -86,13 +86,7 @@ def start_operator(dev: Cluster, link: Link) -> subprocess.Popen[bytes]:
 def give_address(prod: Cluster) -> None:
     """Acts as the controller of load balancers."""
     status = json.dumps({"status": {"loadBalancer": {"ingress": [{"hostname": "localhost"}]}}})
-
-    def waiting() -> list[Json]:
-        return [it for it in prod.get("services", SYSTEM) if it["spec"]["type"] == "LoadBalancer"]
-
-    until("the shard has a load balancer", waiting)
-    time.sleep(5)
-    for service in waiting():
+    for service in (it for it in prod.get("services", SYSTEM) if it["spec"]["type"] == "LoadBalancer"):
         prod.kubectl("patch", "service", name(service), SYSTEM, "--subresource=status", "--type=merge", "-p", status)
 
 
@@ -109,8 +103,8 @@ def join(prod: Cluster, dev: Cluster, link: Link) -> subprocess.Popen[bytes]:
     follow(f"{install} -f deploy/helm/bigfleet-stack/values-production.yaml -f policy.json")
     follow(take_over)
     expose, add, take_over = commands("several-clusters.md")
-    threading.Thread(target=give_address, args=[prod], daemon=True).start()
     follow(expose)
+    give_address(prod)
     follow(add)
     operator = start_operator(dev, link)
     until("dev has joined", lambda: '"dev"' in subprocess.getoutput("kubectl bigfleet sessions -ojson"))
@@ -144,11 +138,9 @@ def share(prod: Cluster, dev: Cluster) -> None:
     prod.apply("scheduling.k8s.io/v1", "PriorityClass", "urgent", value=1_000_000_000)
     prod.deploy("training", "gpus", 4, spec={"priorityClassName": "urgent"})
     until("the reservation has gone to the higher priority", lambda: have(4, 0))
-    rows = run("kubectl", "bigfleet", "workloads", "--cluster=prod")
-    until(
-        "its workload is charged for it", lambda: "$40.00" in run("kubectl", "bigfleet", "workloads", "--cluster=prod")
-    )
-    print(rows)
+    workloads = ["kubectl", "bigfleet", "workloads", "--cluster=prod"]
+    print(run(*workloads))
+    until("its workload is charged for it", lambda: "$40.00" in run(*workloads))
     for cluster in [dev, prod]:
         cluster.kubectl("delete", "deployment", "training")
 

@@ -88,7 +88,9 @@ impl Kubectl {
         };
         let name = service.metadata.path();
         let (child, address) = self.forward(&service).await.with_context(|| {
-            format!("forwarding a port to Service {name}, which needs a running shard and the right to create pods/portforward, which the Role bigfleet-viewer has")
+            let (program, role) =
+                if service.is_operator() { ("operator", "bigfleet-operator-viewer") } else { ("shard", "bigfleet-viewer") };
+            format!("forwarding a port to Service {name}, which needs a running {program} and the right to create pods/portforward, which the Role {role} has")
         })?;
         Ok(Tunnel { address, service: name, certificate, _child: child })
     }

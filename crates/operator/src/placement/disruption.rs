@@ -12,6 +12,7 @@
 
 mod backlog;
 mod budgets;
+pub(super) mod command;
 pub(super) mod context;
 pub(super) mod controller;
 mod crowded;

@@ -154,6 +154,8 @@ fn simulate(
         manifest.workloads.push(workload);
     }
     let mut world = World::new(&state);
+    // The offers are most of the memory, and the world has its own copy.
+    drop(state);
     let simulated = world.cluster(&id);
     simulated.has_mixed_types = true;
     // A real cluster does not reach the plan's packing, so the plan's cost would promise too much.

@@ -224,7 +224,7 @@ fn a_group_keeps_its_nodes_if_other_machines_would_cost_more() {
     items.extend(["n1", "n2", "n3"].map(|node| pod("ReplicaSet", "other", node, "3900m")));
     items.push(pod("DaemonSet", "agent", "n4", "1"));
     let report = run(&items);
-    assert_eq!((costs(&report), report.unprofitable_nodes.len()), ([1.6, 1.6], 4));
+    assert_eq!((costs(&report), report.evictions), ([1.6, 1.6], 0));
 }
 
 #[test]

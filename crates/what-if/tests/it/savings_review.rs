@@ -51,6 +51,17 @@ fn reserved_nodes_stay_and_take_the_pods_of_others() {
 }
 
 #[test]
+fn a_reservation_is_paid_in_full_on_both_sides() {
+    let items = full_node(json!({ TYPE: "m6i.8xlarge", CAPACITY: "reserved" }));
+    let text = b"{format: bigfleet.policy/v1, reservations: [{name: four, machines: 4, dollarsPerHour: 5}]}";
+    let policy = PolicyFile::parse("policy", text).unwrap();
+    let offer = (&Catalogue::built_in().unwrap(), &Options::default());
+    let bill = policy_bill(&[("a", &cluster(&items))], offer, policy.whole(), UnixNanos(0)).unwrap();
+    assert_eq!([bill.today.dollars_per_hour, bill.bigfleet.dollars_per_hour], [5.0; 2]);
+    assert_eq!([bill.commitments[0].today, bill.commitments[0].bigfleet], [0.25; 2]);
+}
+
+#[test]
 fn a_commitment_can_name_a_region_and_karpenters_family() {
     let items = full_node(json!({ TYPE: "m6i.8xlarge", "topology.kubernetes.io/region": "eu-west-1" }));
     for (region, used) in [("eu-west-1", 1.0), ("us-east-1", 0.0)] {

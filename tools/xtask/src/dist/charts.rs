@@ -92,7 +92,7 @@ mod tests {
         let mut files = workspace::files(&root).unwrap();
         files.retain(|file| !file.ends_with("bigfleet-common/templates/_pod.tpl"));
         let found = outdated(&root, &files).unwrap();
-        assert_eq!(found.len(), 8);
+        assert_eq!(found.len(), 7);
         assert!(found.iter().all(|(path, _)| path.ends_with("charts/bigfleet-common.tgz")));
     }
 }

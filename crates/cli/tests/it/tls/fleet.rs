@@ -115,11 +115,15 @@ impl Fleet {
         }
     }
 
-    /// Opens a session for `cluster` with the certificate of `east`, and asks for two machines.
+    /// Opens a session for `cluster` with its certificate, and asks for two machines.
     pub(super) fn operator(&self, cluster: &str) -> Operator {
+        self.operator_with(cluster, cluster)
+    }
+
+    pub(super) fn operator_with(&self, certificate: &str, cluster: &str) -> Operator {
         let _inside = self.runtime.enter();
         let options = operator::Options {
-            channel: self.certs.options("east", Expect::Role(Role::Shard)),
+            channel: self.certs.options(certificate, Expect::Role(Role::Shard)),
             ..Default::default()
         };
         let needs = vec![Need { instance_type: SEEDED_TYPE, priority: 1, machines: 2 }];

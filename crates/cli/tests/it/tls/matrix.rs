@@ -128,7 +128,7 @@ fn an_id_in_a_request_must_be_the_one_in_the_certificate() {
     let fleet = Fleet::start(1);
     let honest = fleet.operator("east");
     fleet.settle(&honest, 2);
-    let impostor = fleet.operator("west");
+    let impostor = fleet.operator_with("east", "west");
     let error = eventually("the refusal", || impostor.status().error);
     assert!(
         error.contains("needs a certificate of cluster/west") && error.contains("cluster/east"),
@@ -168,6 +168,8 @@ fn a_cluster_reads_only_about_itself_and_opens_no_tunnel_for_another() {
     let east = fleet.operator("east");
     fleet.settle(&east, 2);
     fleet.certs.issue(&["cluster/west"]);
+    let west = fleet.operator("west");
+    fleet.settle(&west, 2);
     for command in ["machines", "sessions", "needs", "actions", "cost"] {
         assert!(
             fleet.ctl(0, "east", &[command, "-ojson"]).contains("east") || command == "cost",

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
+use super::command::Command;
 use super::context::DisruptionContext;
-use super::evacuation::Command;
 use super::obstacle::Obstacle;
 use super::offers::Offers;
 use crate::placement::model::cluster::ByNode;

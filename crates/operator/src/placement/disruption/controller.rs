@@ -9,8 +9,8 @@ use bigfleet_types::{MachineId, UnixNanos};
 use serde::{Deserialize, Serialize};
 
 use super::backlog::Backlog;
+use super::command::Command;
 use super::context::DisruptionContext;
-use super::evacuation::Command;
 use super::grace;
 use super::holds::Holds;
 use super::interruptions::Interruptions;

@@ -3,7 +3,6 @@
 //! and for every small one, the replacements must also be Ready.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{MachineId, UnixNanos};
@@ -31,22 +30,6 @@ use crate::placement::scheduling::topology::is_follower;
 const SETTLE: Duration = Duration::from_secs(2);
 /// With this many Ready pods, one of them is within the 25 % that a Deployment's rollout may take by default.
 const CAN_SPARE_ONE: u32 = 4;
-
-/// An action for the operator's core to execute.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Command {
-    /// Cordon these nodes, then acknowledge the proposal. Each comes with the cause of its removal. An empty list refuses
-    /// the proposal.
-    Answer { instruction: String, accepted: Vec<(Arc<str>, MachineId, String)> },
-    /// Cordon a node and evict all its pods by the deadline.
-    Interrupt { node: Arc<str>, machine: MachineId, deadline: UnixNanos },
-    /// Delete a pod of a node, whose eviction is refused.
-    Delete { node: Arc<str>, pod: Uid },
-    /// Stop evicting and uncordon. With `is_kept`, the node is not offered again for an hour or more.
-    Cancel { node: Arc<str>, machine: MachineId, reason: String, is_kept: bool },
-    /// Record a Warning on a node.
-    Warn { node: Arc<str>, reason: &'static str, message: String },
-}
 
 /// Whether the remaining pods of a node fit elsewhere.
 #[derive(Debug, PartialEq, Eq)]

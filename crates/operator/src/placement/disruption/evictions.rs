@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use bigfleet_types::{Resources, UnixNanos};
 
+use super::command::Command;
 use super::context::DisruptionContext;
-use super::evacuation::{Command, Evacuation, Next, Room, Step, is_spread};
+use super::evacuation::{Evacuation, Next, Room, Step, is_spread};
 use super::grace;
 use super::holds::{Harm, Holds};
 use super::obstacle::Obstacle;

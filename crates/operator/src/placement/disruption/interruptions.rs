@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
+use super::command::Command;
 use super::context::DisruptionContext;
-use super::evacuation::Command;
 use crate::node_annotations::interruption_deadline;
 use crate::objects::Node;
 use crate::placement::model::cluster::ByNode;

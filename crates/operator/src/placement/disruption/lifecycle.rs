@@ -21,9 +21,10 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 use self::failure::Failure;
 use super::budgets::backoff;
+use super::command::Command;
 use super::context::DisruptionContext;
 use super::deliveries::{self, Judgement};
-use super::evacuation::{Command, Evacuation};
+use super::evacuation::Evacuation;
 use super::evictions::{Ended, Evictions};
 use super::holds::Harm;
 use super::obstacle::Obstacle;

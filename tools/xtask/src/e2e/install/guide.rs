@@ -14,12 +14,13 @@ const KUBECTL: &str = r#"#!/bin/sh
 for word; do
   case $word in
     service/*) service=$word ;;
+    --context=*) context=$word ;;
     :[0-9]* | [0-9]*) port=${word#:} ;;
   esac
 done
 case " $* " in
   *' port-forward service/'*)
-    "${0%/*}/real/kubectl" get "$service" -n bigfleet-system >/dev/null || exit
+    "${0%/*}/real/kubectl" get "$service" -n bigfleet-system $context >/dev/null || exit
     echo "Forwarding from 127.0.0.1:$port -> $port"
     exec sleep 600 ;;
 esac

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::Evictions;
 use crate::placement::assignments::Owner;
+use crate::placement::disruption::command::Command;
 use crate::placement::disruption::context::DisruptionContext;
-use crate::placement::disruption::evacuation::{Command, Departure, Next};
+use crate::placement::disruption::evacuation::{Departure, Next};
 use crate::placement::disruption::offers::Offers;
 use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::io::{Effect, PodEvent};
