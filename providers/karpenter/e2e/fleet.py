@@ -138,9 +138,13 @@ def share(prod: Cluster, dev: Cluster) -> None:
     prod.apply("scheduling.k8s.io/v1", "PriorityClass", "urgent", value=1_000_000_000)
     prod.deploy("training", "gpus", 4, spec={"priorityClassName": "urgent"})
     until("the reservation has gone to the higher priority", lambda: have(4, 0))
-    workloads = ["kubectl", "bigfleet", "workloads", "--cluster=prod"]
-    print(run(*workloads))
-    until("its workload is charged for it", lambda: "$40.00" in run(*workloads))
+
+    def charged() -> float:
+        rows = run("kubectl", "bigfleet", "workloads", "--cluster=prod").splitlines()
+        return float(next(row for row in rows if "training" in row).split()[6])
+
+    # By their requests, the pods use just over a quarter of their hosts.
+    until("its workload is charged for it", lambda: charged() > 10)
     for cluster in [dev, prod]:
         cluster.kubectl("delete", "deployment", "training")
 

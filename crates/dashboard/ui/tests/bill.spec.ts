@@ -32,7 +32,7 @@ commitments:
         .trim()
         .split(/\r?\n/)
         .map((line) => line.split(","));
-      const change = { kind: "loseSpot" };
+      const change = { kind: "setPrice", instanceType: "dear", dollarsPerHour: 0.5 };
       const post = {
         method: "POST",
         headers: { "content-type": "application/json" },

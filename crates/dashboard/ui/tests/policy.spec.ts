@@ -59,7 +59,7 @@ test("the screens show use against a fleet policy, and a limited reader only its
   await expect(findings).toContainText("<img src=secret>");
   await expect(findings).toContainText("No rule takes effect for secret-typo");
   await expect(findings).toContainText("The fleet policy limits this cluster to 3 machines");
-  await expect(card(page, "Fleet policy")).toContainText("Run rate: $2.80/h, limit $2.93/h");
+  await expect(card(page, "Fleet policy")).toContainText("List prices: $2.80/h, limit $2.93/h");
   await expect(card(page, "Fleet policy")).toContainText(
     createHash("sha256").update(POLICY).digest("hex").slice(0, 12),
   );

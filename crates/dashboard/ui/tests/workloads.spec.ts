@@ -31,7 +31,7 @@ test("among 20 workloads, names lead to why a pod is pending and what keeps a no
   await expect(page.locator("tbody tr")).toHaveCount(2);
   await page.getByRole("link", { name: "worker" }).click();
   await expect(card(page, "Machines chosen")).toContainText(machines[3]);
-  await expect(card(page, "Why m7.large")).toContainText(/The next cheapest is r7.large .*, at \$0.53\/h/);
+  await expect(card(page, "Why m7.large")).toContainText("before r7.large (on-demand) at $0.53 an hour");
   await inspect(page, "workload", ALL);
 
   await search("payments");

@@ -1,7 +1,7 @@
 {{- if include "bigfleet.enabled" . }}
-{{- /* RBAC cannot limit creating and deleting to some Secrets, and a service account token in kube-system would give the
+{{- /* RBAC cannot limit creating and deleting to some Secrets, and a service account token would give the
 operator that account's rights. */}}
-{{- if and .Values.rbac.create (include "bigfleet.tokenGroup" .) }}
+{{- if and .Values.rbac.create (or (include "bigfleet.tokenGroup" .) (include "bigfleet.joinSecret" .)) }}
 {{- $it := list $ "bigfleet-operator" }}
 {{- $name := print (include "bigfleet.name" $it) "-tokens" }}
 apiVersion: admissionregistration.k8s.io/v1
@@ -21,8 +21,10 @@ spec:
   validations:
     - expression: >-
         variables.secret.type == "bootstrap.kubernetes.io/token" &&
-        variables.secret.metadata.?labels["app.kubernetes.io/managed-by"].orValue("") == "bigfleet-operator"
-      message: BigFleet's operator may only create and delete its own bootstrap tokens
+        variables.secret.metadata.?labels["app.kubernetes.io/managed-by"].orValue("") == "bigfleet-operator" ||
+        variables.secret.type == "Opaque" && variables.secret.metadata.name == "bigfleet-operator-identity" &&
+        request.namespace == {{ include "bigfleet.namespace" . | quote }}
+      message: BigFleet's operator may only create and delete its own bootstrap tokens and its identity
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
