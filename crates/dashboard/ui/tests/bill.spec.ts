@@ -30,6 +30,7 @@ commitments:
       const metrics = await text(`http://${await program.ready("shard-metrics")}/metrics`);
       const [header = [], ...rows] = (await text(`${url}api/v1/export/cost.csv?by=cluster`))
         .trim()
+        .replaceAll('"', "")
         .split(/\r?\n/)
         .map((line) => line.split(","));
       const change = { kind: "setPrice", instanceType: "dear", dollarsPerHour: 0.5 };

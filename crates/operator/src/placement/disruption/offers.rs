@@ -368,7 +368,8 @@ impl Offers {
             return Ok(());
         }
         let destinations = Vec::from_iter(moves.iter().map(|(_, to)| *to));
-        let joins_short_lived = destinations.iter().any(|to| self.short_lived.contains(&to.name));
+        let joins_short_lived =
+            destinations.iter().any(|to| self.short_lived.has_passing_room(context.cluster, to));
         saving::check_saving(context, self, (&[node], &destinations), |node| {
             let payback = Payback::of(context, &self.successors, node);
             if joins_short_lived { payback.in_passing_room() } else { payback }

@@ -35,6 +35,8 @@ pub(super) struct ShortLived {
     nodes: ByNode<Option<UnixNanos>>,
     /// When such a pod last appeared on one of them.
     last_arrival: UnixNanos,
+    /// Whether such pods have left any node. Until then, a protected pod may as well be a service.
+    has_seen_an_end: bool,
 }
 
 impl ShortLived {
@@ -44,6 +46,8 @@ impl ShortLived {
             self.nodes.remove(name);
             return;
         };
+        self.has_seen_an_end |=
+            self.occupy(name) && !cluster.workload_pods(node).any(|pod| pod.pod.spec.may_end_soon());
         let is_mostly_free = || INDEXED.iter().all(|name| node.free.get(name) > node.used.get(name));
         if has_mostly_short_lived_pods(now, cluster, node) {
             self.nodes.insert(name.clone(), None);
@@ -70,6 +74,13 @@ impl ShortLived {
     /// Whether a node is one of [`Self::nodes`]. It would soon be removed, unless other pods move there.
     pub(super) fn contains(&self, node: &str) -> bool {
         self.nodes.contains_key(node)
+    }
+
+    /// Whether the room on a node is known to go away soon.
+    pub(super) fn has_passing_room(&self, cluster: &Cluster, node: &NodeState) -> bool {
+        self.contains(&node.name)
+            && (self.has_seen_an_end
+                || cluster.workload_pods(node).any(|pod| pod.pod.spec.runs_to_completion()))
     }
 
     pub(super) fn occupy_any(&self) -> bool {

@@ -71,9 +71,9 @@ pub(super) fn check() -> Result<()> {
         let dashboard: Value = serde_json::from_slice(&std::fs::read(entry?.path())?)?;
         let panels = dashboard["panels"].as_array().context("a dashboard has no panels")?;
         let targets = panels.iter().filter_map(|panel| panel["targets"].as_array()).flatten();
-        expressions.extend(
-            targets.filter_map(|target| Some(target["expr"].as_str()?.replace("$__rate_interval", "5m"))),
-        );
+        expressions.extend(targets.filter_map(|target| {
+            Some(target["expr"].as_str()?.replace("$__rate_interval", "5m").replace("$pool", ".*"))
+        }));
     }
     for chart in [SERVERS, OPERATOR] {
         let text = std::fs::read_to_string(rules(chart))?;
