@@ -9,8 +9,6 @@ use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::runtime::watcher;
 use serde_json::Value;
 
-use crate::market::Service;
-
 pub(crate) const NODE_POOLS: &str = "/apis/karpenter.sh/v1/nodepools";
 pub(crate) const NODE_CLAIMS: &str = "/apis/karpenter.sh/v1/nodeclaims";
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
@@ -75,6 +73,22 @@ pub(crate) fn denial(action: &str) -> String {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
+    }
+}
+
+/// Karpenter's Service.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Service {
+    pub(crate) namespace: String,
+    /// With its port.
+    pub(crate) name: String,
+}
+
+impl Service {
+    /// Reads `NAMESPACE/NAME:PORT`.
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
+        let (namespace, name) = bigfleet_catalogue::karpenter::split_service(text)?;
+        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
     }
 }
 

@@ -5,7 +5,8 @@ use bigfleet_catalogue::karpenter::{Requirement, Requirements};
 use bigfleet_provider_kit::{Blob, Unavailable, pb};
 use bigfleet_types::{CapacityType, Resources, attributes, keys};
 
-use crate::offerings::{Recipe, Type};
+use crate::offerings::Recipe;
+use crate::slots::Type;
 
 /// A spot host may cost this many times the planned price.
 const PRICE_MARGIN: f64 = 1.1;

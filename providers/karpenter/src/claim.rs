@@ -13,7 +13,6 @@ use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 use crate::api::{items, text};
-use crate::risk;
 
 /// The annotation of a claim that the provider has deleted. Any other that is being deleted is Karpenter's doing.
 pub(crate) const TERMINATED: &str = "bigfleet.lucy.sh/terminated";
@@ -28,6 +27,14 @@ pub(crate) const LAUNCH_WITHIN: Duration = Duration::from_secs(60);
 /// The longest name of a claim on AKS.
 const MOST_NAME_BYTES: usize = 34;
 const HASH_BYTES: usize = 12;
+/// The share of spot hosts that may be interrupted in a month. On a NodePool, the user's limit. On a claim, the
+/// limit from before the takeover: the mean of the present claims would fall with each purchase.
+pub(crate) const RISK: &str = "bigfleet.lucy.sh/max-spot-interruptions";
+
+/// Reads the value of [`RISK`].
+pub(crate) fn parse_risk(text: &str) -> Option<f64> {
+    text.parse().ok().filter(|share| (0.0..=1.0).contains(share))
+}
 
 /// How far Karpenter has got with a claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,7 +61,7 @@ pub(crate) struct Claim {
     /// On AWS, the labels of its instance type and its placement group.
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) has_open_choice: bool,
-    /// See [`risk::ANNOTATION`].
+    /// See [`RISK`].
     pub(crate) risk_baseline: Option<f64>,
     pub(crate) is_drifted: bool,
     pub(crate) is_deleting: bool,
@@ -116,7 +123,7 @@ impl Claim {
             labels: labels.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
             has_open_choice: !metadata["annotations"][OPEN_CHOICE].is_null(),
             is_drifted: holds("Drifted"),
-            risk_baseline: risk::parse(text(&metadata["annotations"][risk::ANNOTATION])),
+            risk_baseline: parse_risk(text(&metadata["annotations"][RISK])),
             is_deleting: !metadata["deletionTimestamp"].is_null(),
             tags: tags.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
             is_disrupted: holds("DisruptionReason"),
@@ -184,7 +191,7 @@ impl Claim {
         let mut annotations = Map::from_iter(self.tags.keys().map(|key| (key.clone(), Value::Null)));
         annotations.extend(tags.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
         annotations.insert(OPEN_CHOICE.to_owned(), Value::Null);
-        annotations.insert(risk::ANNOTATION.to_owned(), risk_baseline.to_string().into());
+        annotations.insert(RISK.to_owned(), risk_baseline.to_string().into());
         json!({"metadata": {"uid": self.uid, "annotations": annotations}})
     }
 }

@@ -7,7 +7,7 @@ use bigfleet_types::{CapacityType, Resources, Rounding};
 use http::Method;
 use serde_json::Value;
 
-use crate::api::Api;
+use crate::api::{Api, Service};
 
 const PRICE: &str = "karpenter_cloudprovider_instance_type_offering_price_estimate{";
 const AVAILABLE: &str = "karpenter_cloudprovider_instance_type_offering_available{";
@@ -17,22 +17,6 @@ const MEMORY: &str = "karpenter_cloudprovider_instance_type_memory_bytes{";
 const ATTEMPTS: usize = 8;
 /// Older prices are not used.
 const CURRENT_FOR: Duration = Duration::from_hours(1);
-
-/// Karpenter's Service.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Service {
-    pub(crate) namespace: String,
-    /// With its port.
-    name: String,
-}
-
-impl Service {
-    /// Reads `NAMESPACE/NAME:PORT`.
-    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
-        let (namespace, name) = bigfleet_catalogue::karpenter::split_service(text)?;
-        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
-    }
-}
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Quote {

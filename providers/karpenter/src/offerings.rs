@@ -11,25 +11,19 @@ use bigfleet_types::{CapacityType, Resources, keys};
 use serde_json::Value;
 
 use crate::api::{items, text};
-use crate::claim::Claim;
+use crate::claim::{Claim, RISK, parse_risk};
 use crate::learned::Learned;
 use crate::lists::Lists;
 use crate::market::Market;
 use crate::risk;
 use crate::sizing::{Family, Sizing, with};
+use crate::slots::Type;
 
 const OS: &str = "kubernetes.io/os";
 const WINDOWS_BUILD: &str = "node.kubernetes.io/windows-build";
 const PLACEMENT_GROUP: &str = "karpenter.k8s.aws/placement-group-id";
 /// A node class has no limit of its own, because its CapacityPool has one.
 const MAX_MACHINES: usize = 100_000;
-
-/// An instance type of a NodePool.
-pub(crate) struct Type<'a> {
-    pub(crate) entry: &'a Entry,
-    /// Each zone with a capacity type and the price in dollars an hour.
-    pub(crate) offers: Vec<(&'a str, CapacityType, f64)>,
-}
 
 /// All that decides the hosts of a NodePool.
 pub(crate) struct Recipe<'a> {
@@ -221,7 +215,7 @@ impl<'a> Recipe<'a> {
                 .filter_map(|(zone, kind)| Some((zone, kind, self.price(&entry.instance_type, zone, kind)?)));
             types.push(Type { entry, offers: offers.collect() });
         }
-        let limit = self.pool.annotation(risk::ANNOTATION).and_then(risk::parse);
+        let limit = self.pool.annotation(RISK).and_then(parse_risk);
         risk::restrict(&mut types, self.lists, limit.unwrap_or(self.risk_baseline));
         types.retain(|one| !one.offers.is_empty());
         if types.is_empty() {

@@ -8,23 +8,15 @@ use bigfleet_catalogue::Entry;
 use bigfleet_catalogue::karpenter::NodePool;
 use bigfleet_types::CapacityType;
 
-use crate::claim::Claim;
+use crate::claim::{Claim, RISK, parse_risk};
 use crate::lists::Lists;
-use crate::offerings::Type;
-use crate::slots::kind;
+use crate::slots::{Type, kind};
 
-/// On a NodePool, the user's limit. On a claim, the limit from before the takeover: the mean of the present claims would fall
-/// with each purchase.
-pub(crate) const ANNOTATION: &str = "bigfleet.lucy.sh/max-spot-interruptions";
 pub(crate) const HOURS_PER_MONTH: f64 = 730.0;
 /// For a type that the catalogue says nothing about: the worst of the Spot Advisor's bands.
 const WORST: f64 = 0.25;
 /// The limit of a pool that had no spot host: all but the worst band.
 const USUAL_LIMIT: f64 = 0.2;
-
-pub(crate) fn parse(text: &str) -> Option<f64> {
-    text.parse().ok().filter(|share| (0.0..=1.0).contains(share))
-}
 
 pub(crate) fn of_type(lists: &Lists, name: &str, zone: &str) -> f64 {
     let rows =
@@ -50,9 +42,9 @@ pub(crate) fn baseline(lists: &Lists, claims: &[&Claim]) -> f64 {
 
 /// What is wrong with the user's limit.
 pub(crate) fn problem(pool: NodePool<'_>) -> Option<String> {
-    let text = pool.annotation(ANNOTATION).filter(|text| parse(text).is_none())?;
+    let text = pool.annotation(RISK).filter(|text| parse_risk(text).is_none())?;
     Some(format!(
-        "{ANNOTATION} of NodePool {} is ignored, because it is {text:?}; give a share from 0 to 1, such as \"0.1\"",
+        "{RISK} of NodePool {} is ignored, because it is {text:?}; give a share from 0 to 1, such as \"0.1\"",
         pool.name()
     ))
 }

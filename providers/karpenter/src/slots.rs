@@ -8,12 +8,17 @@ use std::collections::BTreeMap;
 
 use bigfleet_catalogue::Entry;
 use bigfleet_catalogue::karpenter::AWS_PREFIX;
-use bigfleet_types::attributes;
-
-use crate::offerings::Type;
+use bigfleet_types::{CapacityType, attributes};
 
 /// The free slots of each offering of a type that is likely to be bought.
 const PREFERRED_SLOTS: usize = 5;
+
+/// An instance type of a NodePool.
+pub(crate) struct Type<'a> {
+    pub(crate) entry: &'a Entry,
+    /// Each zone with a capacity type and the price in dollars an hour.
+    pub(crate) offers: Vec<(&'a str, CapacityType, f64)>,
+}
 
 /// What makes one type unable to stand in for another of its size. Ordinary types sort first.
 pub(crate) fn kind(entry: &Entry) -> ([bool; 4], String, [String; 3]) {

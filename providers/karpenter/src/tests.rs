@@ -14,7 +14,7 @@ use crate::claim::{self, Claim};
 use crate::cluster::{Cluster, View};
 use crate::lists::Lists;
 use crate::market::Market;
-use crate::{Settings, platform, risk};
+use crate::{Settings, platform};
 
 const LONG_AGO: &str = "2020-01-01T00:00:00Z";
 
@@ -345,7 +345,7 @@ fn a_riskier_spot_type_than_the_pools_own_is_offered_only_on_request_or_without_
         let (mut view, mut claim) =
             (of_types(&["own", "risky", "huge"]), claim_object(instance_type, &["Registered"]));
         claim["metadata"]["labels"]["karpenter.sh/capacity-type"] = "spot".into();
-        claim["metadata"]["annotations"] = json!({risk::ANNOTATION: remembered});
+        claim["metadata"]["annotations"] = json!({claim::RISK: remembered});
         claim["status"]["capacity"] = json!({"cpu": "2"});
         view.claims.insert("one".to_owned(), Claim::read(&claim));
         view
@@ -359,7 +359,7 @@ fn a_riskier_spot_type_than_the_pools_own_is_offered_only_on_request_or_without_
     );
     let mut view = with_claim("own", Value::Null);
     for (limit, types, is_refused) in [("0.25", "huge own risky", false), ("25 %", "huge own", true)] {
-        view.pools.get_mut("web").unwrap()["metadata"]["annotations"][risk::ANNOTATION] = limit.into();
+        view.pools.get_mut("web").unwrap()["metadata"]["annotations"][claim::RISK] = limit.into();
         let (offered, reasons) = spot(&view);
         assert_eq!((&*offered, reasons.contains("give a share from 0 to 1")), (types, is_refused));
     }

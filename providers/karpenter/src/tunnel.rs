@@ -7,8 +7,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use kube::client::Body;
 use tower::BoxError;
 
-use crate::api::Api;
-use crate::market::Service;
+use crate::api::{Api, Service};
 
 /// The client, and the future that drives its connection and ends with it.
 pub(crate) fn connect(

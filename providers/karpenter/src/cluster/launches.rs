@@ -189,7 +189,7 @@ impl Cluster {
         let mut claim =
             claim::new(name, pool, (machine, [&choice.types, &choice.zones, &capacity_type]), tags);
         let risk_baseline = self.recipe(&self.view.lock(), pool).risk_baseline;
-        claim["metadata"]["annotations"][crate::risk::ANNOTATION] = risk_baseline.to_string().into();
+        claim["metadata"]["annotations"][claim::RISK] = risk_baseline.to_string().into();
         self.view
             .lock()
             .launches
