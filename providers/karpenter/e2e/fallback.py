@@ -5,9 +5,10 @@ import random
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 from faults import SYSTEM, add_pool, doctor_says, remove_pool
-from tools import run, say, until
+from tools import say, until
 
 from cluster import POOL, Cluster, during, holds, is_in
 
@@ -19,6 +20,11 @@ RUNS_WITHIN = 90 + 10
 
 def resize(prod: Cluster, part: str, replicas: int) -> None:
     prod.kubectl("scale", part, SYSTEM, f"--replicas={replicas}")
+
+
+def pause_file() -> Path:
+    """In the data directory of the shard that started last."""
+    return max(Path("volumes").rglob("epoch"), key=lambda it: it.stat().st_mtime).with_name("PAUSE")
 
 
 def is_held(prod: Cluster, pool: str) -> bool:
@@ -70,8 +76,8 @@ def outages(prod: Cluster) -> None:
 
     for part in PARTS:
         play(part)
-    karpenter_serves(prod, "net", "paused", lambda: run("kubectl", "bigfleet", "pause", "--reason=drill"))
-    bigfleet_returns(prod, "net", lambda: run("kubectl", "bigfleet", "resume"))
+    karpenter_serves(prod, "net", "paused", pause_file().touch)
+    bigfleet_returns(prod, "net", pause_file().unlink)
     remove_pool(prod, "net", "net")
 
 
@@ -114,7 +120,7 @@ def changes_of_hands(prod: Cluster) -> None:
     launched, seen = prod.logged("launched nodeclaim"), dict[str, str]()
     for change in range(50):
         is_pause = change % 2 == 0
-        run("kubectl", "bigfleet", *(["pause", "--reason=drill"] if is_pause else ["resume"]))
+        (pause_file().touch if is_pause else pause_file().unlink)()
         time.sleep(random.uniform(0, 25 if is_pause else 2))
         prod.scale("hands", change + 1)
         until(f"change of hands {change + 1}", lambda: is_held(prod, "hands") != is_pause)  # noqa: B023
