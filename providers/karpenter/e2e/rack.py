@@ -53,7 +53,7 @@ def rack(prod: Cluster) -> None:
     anywhere: Json = {"nodeSelector": {}}
     prod.deploy("burst", "web", 70, cpu="1800m", spec=anywhere)
     until("the rack is full, and the rest runs in the cloud", lambda: places() == [False] * 2 + [True] * 68)
-    say(f"{len(prod.claims()) - claims} cloud nodes were bought for the two pods")
+    assert len(prod.claims()) == claims + 2, "cloud nodes were bought for pods that fit the rack"
     prod.scale("burst", 60)
     until("the cloud's nodes go first", lambda: places() == [True] * 60 and len(prod.claims()) == claims)
     during(10, "the other pods have stayed", lambda: pods.items() <= prod.running().items())

@@ -101,6 +101,7 @@ cases! {
     taint_removed
     tainted_pool
     team_pool
+    tolerant_pod_on_booting_node
     tolerates_everything
     unbound_claim
     undeclared_node

@@ -326,10 +326,15 @@ impl Machines {
             machine.was_used = machine.was_used || node.is_some_and(|(node, _)| cluster.has_workload(node));
             let ready = node.filter(|(_, object)| object.ready);
             let waited = machine.configured_at.filter(|at| now.since(*at) >= config.node_failure_timeout);
-            // A kubelet registers only once, and a Node with pods has been Ready. Neither is still on its way.
+            // A kubelet registers only once, and a Node with pods has been Ready. Neither is still on its way. But a pod
+            // that tolerates every taint is bound earlier, while the condition is still the one from the registration.
+            let has_been_ready = |node: &NodeState| {
+                node.status.ready_changed.is_some_and(|at| at > node.status.created)
+                    && cluster.has_pod_since(node, machine.bound_at)
+            };
             let is_lost = machine.binding == Binding::Configured
                 && ((machine.had_node && node.is_none())
-                    || node.is_some_and(|(node, _)| cluster.has_pod_since(node, machine.bound_at)));
+                    || node.is_some_and(|(node, _)| has_been_ready(node)));
             machine.had_node |= node.is_some_and(|(node, _)| machine.has_own_node(node));
             let before = machine.health;
             let has_worked = before == Health::Healthy && machine.binding == Binding::Failed;
