@@ -42,7 +42,7 @@ fn shape(entry: &Entry) -> impl Ord + use<> {
 /// The types of a node class, with the most useful first.
 pub(crate) struct Ranking<'a> {
     types: Vec<Type<'a>>,
-    /// How many of them are in use or the cheapest of their shape.
+    /// How many of them are in use, reserved or the cheapest of their shape.
     preferred: usize,
 }
 
@@ -54,7 +54,8 @@ impl<'a> Ranking<'a> {
         for one in types {
             let cheaper: &mut usize = seen.entry(shape(one.entry)).or_default();
             *cheaper += 1;
-            let rank = if is_in_use(&one.entry.instance_type) { 0 } else { *cheaper };
+            let is_reserved = one.offers.iter().any(|offer| offer.1 == CapacityType::Reserved);
+            let rank = if is_reserved || is_in_use(&one.entry.instance_type) { 0 } else { *cheaper };
             ranked.push(((rank, shape(one.entry)), one));
         }
         ranked.sort_by(|a, b| a.0.cmp(&b.0));

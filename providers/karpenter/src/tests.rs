@@ -92,6 +92,15 @@ fn a_broad_pool_offers_all_its_types_with_few_slots_for_the_expensive_ones() {
 }
 
 #[test]
+fn a_tight_budget_keeps_an_expensive_type_that_is_reserved() {
+    let mut view = view(&[is_in("karpenter.sh/capacity-type", &["on-demand", "reserved"])], &json!({}));
+    view.classes.get_mut("web").unwrap().as_mut().unwrap()["status"]["capacityReservations"] =
+        json!([{"instanceType": "c6in.large", "availabilityZone": "us-east-1b"}]);
+    let catalogue = platform::catalogue(&[(&cluster(), &view)], 400, |_| ());
+    assert!(catalogue.node_classes[0].offerings.iter().any(|it| it.capacity_type == CapacityType::Reserved));
+}
+
+#[test]
 fn a_tight_budget_keeps_every_ordinary_size_and_says_what_it_cuts() {
     let view = view(&[is_in("karpenter.sh/capacity-type", &["on-demand"])], &json!({}));
     let catalogue = platform::catalogue(&[(&cluster(), &view)], 400, |_| ());

@@ -141,6 +141,8 @@ async fn every_command_answers_from_a_running_shard() {
 
     let actions = json(&[at, &["actions", "--cluster", "east", "--outcome", "dryrun", "--since", "1h"]]);
     assert_eq!((&actions[0]["machine"], &actions[0]["effective_cost"]), (&"m-1".into(), &0.25.into()));
+    let found = |text| json(&[at, &["actions", "--search", text]]).as_array().unwrap().len();
+    assert!(found("m-1") > 0 && found("no-such-node") == 0);
     assert_eq!(ctl(0, &[at, &["actions", "--kind", "delete", "--output", "yaml"]]), "[]\n");
     for command in [&["machines"][..], &["machines", "--summary"], &["explain", "--machine", "m-3"]] {
         for format in ["table", "json", "yaml"] {

@@ -109,7 +109,7 @@ fn place<'a>(
     Ok(plan)
 }
 
-/// Drops the machines of each group whose nodes cost less today, because BigFleet replaces no node by a costlier one.
+/// Drops the machines of each group whose nodes cost no more today, because BigFleet replaces nodes only to save.
 /// Returns the nodes that stay for that reason.
 pub(super) fn keep_cheaper_groups<'a>(
     today: &Today<'a>,
@@ -124,8 +124,8 @@ pub(super) fn keep_cheaper_groups<'a>(
     machines
         .iter()
         .for_each(|one| *savings.entry(group_of(one)).or_default() -= i128::from(one.price.nano()));
-    machines.retain(|one| savings[&group_of(one)] >= 0);
-    replaced().filter(|node| savings[&Some(node.group)] < 0).map(|node| node.name).collect()
+    machines.retain(|one| savings[&group_of(one)] > 0);
+    replaced().filter(|node| savings[&Some(node.group)] <= 0).map(|node| node.name).collect()
 }
 
 fn simulate(
