@@ -19,8 +19,8 @@ use super::labels::{self, Scope};
 use super::requirements::{Requirements, risk, type_label};
 use super::{Catalogue, Entry};
 
-/// The most machines on offer, of about 1 KiB each. Above it every type has fewer, which can only raise BigFleet's cost.
-const MAX_MACHINES: u64 = 250_000;
+/// The most machines on offer. Above it every type has fewer, which can only raise BigFleet's cost.
+const MAX_MACHINES: u64 = 500_000;
 const PODS: &str = "pods";
 const DEFAULT_PODS: i64 = 110;
 const MIB: i64 = 1 << 20;
