@@ -13,7 +13,7 @@ fn two_clusters(machines: u32) -> Sim {
         ..MachineClass::new(name, machines, "8", "32Gi", price)
     };
     Sim::with(Settings {
-        fleet: vec![class("cheap", 0.2), class("dear", 0.4)],
+        fleet: vec![class("cheap", 0.2), class("expensive", 0.4)],
         clusters: 2,
         ..Settings::default()
     })
@@ -48,7 +48,7 @@ fn an_excluded_zone_keeps_its_nodes_and_gets_no_more_until_the_end() {
 
 #[test]
 fn an_exclusion_holds_only_for_its_clusters() {
-    for (cluster, bought) in [(0, "dear"), (1, "cheap")] {
+    for (cluster, bought) in [(0, "expensive"), (1, "cheap")] {
         let mut sim = two_clusters(12);
         sim.set_policy(&format!(
             "exclusions: [{{instanceTypes: [cheap], clusters: [c{cluster}], {}}}]",
