@@ -113,6 +113,20 @@ def join(prod: Cluster, dev: Cluster, link: Link) -> subprocess.Popen[bytes]:
     return operator
 
 
+def share_manifest(prod: Cluster, dev: Cluster) -> None:
+    for cluster in [prod, dev]:
+        cluster.add_node_pool("git")
+    manifest = prod.migrate("take-over", "git", "--manifests")
+    for cluster in [prod, dev]:
+        cluster.kubectl("apply", "--validate=false", "-f-", stdin=manifest)
+    until(
+        "one manifest serves both clusters",
+        lambda: all(
+            any(name(it) == "git" and holds(it, "Held") for it in one.get("capacitypools")) for one in [prod, dev]
+        ),
+    )
+
+
 def share(prod: Cluster, dev: Cluster) -> None:
     def bought(pool: str, key: str) -> list[str]:
         return sorted(it["metadata"]["labels"].get(key, "") for one in [prod, dev] for it in one.claims(pool))
@@ -154,6 +168,7 @@ def two_clusters(prod: Cluster) -> None:
     dev.install_karpenter()
     add_context(prod, dev)
     operator = join(prod, dev, link)
+    share_manifest(prod, dev)
     share(prod, dev)
     port = json.loads(Path(dev.kubeconfig).read_text())["clusters"][0]["cluster"]["server"].rsplit(":", 1)[1]
     callers = [line for line in run("ss", "-Htnp", f"dport = {port}").splitlines() if "bigfleet" in line]
