@@ -102,3 +102,12 @@ fn the_node_of_a_job_goes_soon_after_it_unless_its_pool_says_otherwise() {
     let mut warm = install(&json!({"disruption": {"consolidateAfter": "2m"}}));
     assert_matches!(seconds_until_release(&mut warm), 120..135);
 }
+
+#[test]
+fn the_node_of_a_job_is_drained_once_although_its_daemons_must_be_shut_down() {
+    let mut sim = Sim::new();
+    sim.apply(&Workload::daemon_set("agent", "100m"));
+    seconds_until_release(&mut sim);
+    sim.next(90, |event| matches!(event, Event::Called { call: Call::Drain, .. }));
+    assert_eq!(sim.count(|event| matches!(event, Event::Uncordoned { .. })), 0);
+}

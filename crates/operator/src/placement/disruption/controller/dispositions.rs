@@ -135,9 +135,12 @@ impl DisruptionController {
                 && context.due.reason(&node.name).is_none()
         };
         match disposition {
-            // Its new machines are billed meanwhile, and other pods would take their room.
+            // The shard would cancel a drain whose waiting time began again. New machines are billed meanwhile, and other
+            // pods would take their room.
             Disposition::Movable => {
-                pool_has_waited() || !offers.disruptions.targets_of(&node.name).is_empty()
+                pool_has_waited()
+                    || offers.disruptions.evacuation(&node.name).is_some()
+                    || !offers.disruptions.targets_of(&node.name).is_empty()
             }
             Disposition::Empty => {
                 // The next Job would land on a due node, and keep it.
