@@ -42,7 +42,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 pub(crate) use self::disruption::command::Command;
 use self::disruption::controller::DisruptionController;
 use self::disruption::due::Due;
-pub use self::disruption::payback::saving_for_eviction;
+pub use self::disruption::payback::saving_for_evictions;
 pub use self::disruption::protection::{lasting_protection, volume_protections};
 pub use self::model::activity::{NodePoolPrices, cost_weight};
 use self::model::adjustments::Adjustments;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::fleet_policy::Commitment;
-use bigfleet_operator::placement::{cost_weight, saving_for_eviction};
+use bigfleet_operator::placement::{cost_weight, saving_for_evictions};
 use bigfleet_types::Machine;
 
 use super::cluster::Pod;
@@ -29,12 +29,13 @@ pub(super) fn unprofitable<'a>(
     }
     // A saved cluster does not say when it was saved.
     let now = today.pods.iter().filter_map(|(pod, _)| pod.created).max();
+    let age = |pod: &&Pod| now.zip(pod.created).map_or(Duration::MAX, |(now, created)| now.since(created));
     let stays = |(node, pods): &(&Priced<'a>, Vec<&Pod>)| {
-        let changed = pods.iter().filter_map(|pod| pod.created).max();
-        let unchanged = now.zip(changed).map_or(Duration::MAX, |(now, changed)| now.since(changed));
+        let ages = pods.iter().map(age);
+        let unchanged = ages.clone().min().unwrap_or_default();
         let share =
             pods.iter().map(|pod| weight(pod)).sum::<f64>() / weights[node.group].max(f64::MIN_POSITIVE);
-        let needed = pods.len() as f64 * saving_for_eviction(today.groups[node.group].pool, unchanged);
+        let needed = saving_for_evictions(today.groups[node.group].pool, unchanged, ages);
         let is_worth_moving = node.entry.price.dollars() - share * prices[node.group] >= needed;
         pods.iter().any(|pod| pod.workload.spec.runs_once) || !is_worth_moving
     };

@@ -88,16 +88,27 @@ fn a_pool_that_removes_only_empty_nodes_is_told_what_consolidation_would_add() {
     assert_eq!((costs(&report), report.consolidation_saving.unwrap().dollars_per_hour), ([1.6, 1.6], 1.2));
 }
 
-#[test]
-fn a_saving_that_would_not_pay_for_its_evictions_is_not_promised() {
+/// A node with a tiny pod for each of these times of creation.
+fn tiny_pods(created: &[&str]) -> Report {
     let mut items = vec![node("n1", json!({}))];
-    for number in 0..60 {
+    for (number, time) in created.iter().enumerate() {
         let mut pod = pod("ReplicaSet", &format!("app{number}"), "n1", "10m");
         pod["spec"]["containers"][0]["resources"]["requests"]["memory"] = json!("10Mi");
-        pod["metadata"]["creationTimestamp"] = json!("2027-01-01T00:00:00Z");
+        pod["metadata"]["creationTimestamp"] = json!(format!("2027-01-01T{time}:00Z"));
         items.push(pod);
     }
-    let report = run(&items);
+    run(&items)
+}
+
+#[test]
+fn pods_that_keep_changing_need_a_larger_saving_than_lasting_ones() {
+    let with_others_from = |time| costs(&tiny_pods(&[[time; 15].as_slice(), &["12:00"]].concat()));
+    assert_eq!(["01:00", "11:00"].map(with_others_from), [[0.4, 0.11], [0.4, 0.4]]);
+}
+
+#[test]
+fn a_saving_that_would_not_pay_for_its_evictions_is_not_promised() {
+    let report = tiny_pods(&["00:00"; 60]);
     assert_eq!((costs(&report), &*report.unprofitable_nodes), ([0.4, 0.4], &["n1".to_owned()][..]));
     assert_eq!(report.eventual_saving.unwrap().dollars_per_hour, 0.29);
 }

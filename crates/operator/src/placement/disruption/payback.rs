@@ -51,14 +51,20 @@ pub(super) fn horizon(context: DisruptionContext<'_>, node: &NodeState) -> Durat
     context.now.since(node.pods_changed).clamp(SHORTEST, LONGEST)
 }
 
-/// The dollars an hour that a move must save for each eviction, just after a takeover, if the pods of the node have been
-/// `unchanged` for so long. A missing or invalid pool has the default `evictionCost`.
+/// The dollars an hour that a move must save after a takeover, for pods of these `ages` on a node whose pods have been
+/// `unchanged` for so long. A young pod counts as one that started after the takeover: it will soon have been replaced by
+/// such a pod. A missing or invalid pool has the default `evictionCost`.
 #[must_use]
-pub fn saving_for_eviction(pool: Option<&CapacityPool>, unchanged: Duration) -> f64 {
+pub fn saving_for_evictions(
+    pool: Option<&CapacityPool>,
+    unchanged: Duration,
+    ages: impl Iterator<Item = Duration>,
+) -> f64 {
     let default = DisruptionPolicy::default();
     let own = pool.and_then(|pool| Pool::parse(pool, &default).ok());
-    own.map_or(default.eviction_cost, |pool| pool.policy.eviction_cost).dollars()
-        / hours(unchanged.clamp(AFTER_TAKEOVER, LONGEST))
+    let cost = own.map_or(default.eviction_cost, |pool| pool.policy.eviction_cost).dollars();
+    let least = |age| if age < AFTER_TAKEOVER { SHORTEST } else { AFTER_TAKEOVER };
+    ages.map(|age| cost / hours(unchanged.clamp(least(age), LONGEST))).sum()
 }
 
 /// When a node was taken over, if it was.
@@ -83,7 +89,7 @@ fn penalties(context: DisruptionContext<'_>, pod: &PodState) -> f64 {
 
 impl Payback {
     pub(super) fn of(context: DisruptionContext<'_>, successors: &Successors, node: &NodeState) -> Self {
-        Self::within(context, node, horizon(context, node), |pod| successors.contains(pod))
+        Self::within(context, node, horizon(context, node), |pod| successors.is_recent(context.now, pod))
     }
 
     /// For the pods that remain on a node whose removal was `decided` with this horizon. Its own evictions change its pods, and

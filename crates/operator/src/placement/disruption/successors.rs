@@ -255,11 +255,13 @@ impl Successors {
         self.records.contains_key(workload)
     }
 
-    /// Whether a pod has taken the place of one that this process has evicted, and is still followed.
-    pub(super) fn contains(&self, pod: &PodState) -> bool {
-        self.records.get(pod.workload()).is_some_and(|record| {
-            record.pods.contains(&pod.pod.uid) && record.first_eviction.is_some_and(|at| pod.since >= at)
-        })
+    /// Whether a pod has recently taken the place of one that this process has evicted. A stalled rollout keeps its records
+    /// for longer.
+    pub(super) fn is_recent(&self, now: UnixNanos, pod: &PodState) -> bool {
+        now.since(pod.pod.created) < FOLLOW_FOR
+            && self.records.get(pod.workload()).is_some_and(|record| {
+                record.pods.contains(&pod.pod.uid) && record.first_eviction.is_some_and(|at| pod.since >= at)
+            })
     }
 
     /// The evictions of a workload whose successor is overdue or has stopped being Ready.
