@@ -276,6 +276,12 @@ fn check_cannot_run<'a>(
     offers: &'a [Offer<'a>],
     machines_needed: usize,
 ) -> Result<(), Violation> {
+    // The scheduler counts a terminating pod as a target of affinity, but it may be gone before a new machine has joined.
+    let has_target =
+        |term| view.cluster.pods.values().any(|other| other.is_active() && term_matches(term, pod, other));
+    if !affinity_terms(pod).iter().all(has_target) {
+        return Ok(());
+    }
     for offer in offers.iter().filter(|offer| offer.is_for(pod)) {
         let (view, new) = offer.added_to(view);
         if view.fits(pod, new) && offer.count >= machines_needed {

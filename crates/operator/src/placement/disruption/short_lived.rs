@@ -16,17 +16,18 @@ const AVOIDED_AFTER: Duration = Duration::from_mins(10);
 /// How long a workflow's controller may take to create the pod of its next step.
 const NEXT_STEP_WITHIN: Duration = Duration::from_secs(15);
 
-/// Whether short-lived pods make up most of what a node's pods request.
-fn has_mostly_short_lived_pods(now: UnixNanos, cluster: &Cluster, node: &NodeState) -> bool {
-    let is_short_lived = |pod: &&PodState| {
-        pod.pod.spec.may_end_soon() && pod.pod.started.is_none_or(|at| now.since(at) < SHORT_LIFE)
-    };
+/// Whether the pods of some kind make up most of what a node's pods request.
+fn has_mostly(cluster: &Cluster, node: &NodeState, is_of_kind: impl Fn(&PodState) -> bool) -> bool {
     let sum = |sum: Resources, pod: &PodState| sum.add(&pod.template.size);
-    let own = cluster.workload_pods(node).filter(is_short_lived).fold(Resources::EMPTY, sum);
+    let own = cluster.workload_pods(node).filter(|pod| is_of_kind(pod)).fold(Resources::EMPTY, sum);
     !own.is_empty() && {
         let all = cluster.workload_pods(node).fold(Resources::EMPTY, sum);
         INDEXED.iter().any(|name| 2 * own.get(name) > all.get(name))
     }
+}
+
+fn is_short_lived(now: UnixNanos, pod: &PodState) -> bool {
+    pod.pod.spec.may_end_soon() && pod.pod.started.is_none_or(|at| now.since(at) < SHORT_LIFE)
 }
 
 #[derive(Debug, Default)]
@@ -49,7 +50,7 @@ impl ShortLived {
         self.has_seen_an_end |=
             self.occupy(name) && !cluster.workload_pods(node).any(|pod| pod.pod.spec.may_end_soon());
         let is_mostly_free = || INDEXED.iter().all(|name| node.free.get(name) > node.used.get(name));
-        if has_mostly_short_lived_pods(now, cluster, node) {
+        if has_mostly(cluster, node, |pod| is_short_lived(now, pod)) {
             self.nodes.insert(name.clone(), None);
             let pods = cluster.workload_pods(node).filter(|pod| pod.pod.spec.may_end_soon());
             self.last_arrival = pods.map(|pod| pod.since).fold(self.last_arrival, Ord::max);
@@ -79,8 +80,7 @@ impl ShortLived {
     /// Whether the room on a node is known to go away soon.
     pub(super) fn has_passing_room(&self, cluster: &Cluster, node: &NodeState) -> bool {
         self.contains(&node.name)
-            && (self.has_seen_an_end
-                || cluster.workload_pods(node).any(|pod| pod.pod.spec.runs_to_completion()))
+            && (self.has_seen_an_end || has_mostly(cluster, node, |pod| pod.pod.spec.runs_to_completion()))
     }
 
     pub(super) fn occupy_any(&self) -> bool {
