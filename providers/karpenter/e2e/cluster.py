@@ -167,6 +167,12 @@ class Cluster:
     def await_claims(self, pool: str, count: int) -> None:
         until(f"{pool} has {count} claims and nodes", lambda: len(self.claims(pool)) == count == len(self.nodes(pool)))
 
+    def await_adoption(self, pool: str = "") -> None:
+        def is_adopted(node: Json) -> bool:
+            return "bigfleet.lucy.sh/pool" in node["metadata"]["labels"]
+
+        until("its nodes are adopted", lambda: all(map(is_adopted, self.nodes(pool))))
+
     def is_told(self, app: str, cause: str) -> None:
         def on_pod() -> bool:
             events = self.get("events", "--field-selector=involvedObject.kind=Pod")

@@ -51,10 +51,7 @@ def bigfleet_returns(prod: Cluster, pool: str, remedy: Callable[[], object]) -> 
     pods = prod.running()
     remedy()
     until(f"{pool} is held again", lambda: is_held(prod, pool))
-    until(
-        "its nodes are adopted",
-        lambda: all("bigfleet.lucy.sh/pool" in it["metadata"]["labels"] for it in prod.nodes(pool)),
-    )
+    prod.await_adoption(pool)
     look = lambda: prod.running() == pods and len(prod.claims(pool)) == len(prod.running(pool))
     during(20, "no pod is evicted, and no host is left over", look)
 

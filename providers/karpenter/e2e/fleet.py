@@ -17,6 +17,7 @@ from tools import run, say, start, until
 
 from cluster import CAPACITY, TYPE, Cluster, during, holds, is_in, name
 
+CURL_TIMEOUT = 28
 # The commitment makes m1.large cheaper than c1.large.
 POLICY = {
     "commitments": [
@@ -59,6 +60,18 @@ def add_context(prod: Cluster, dev: Cluster) -> None:
         both[kind].append({**other[kind][0], "name": "dev"})
     Path("both.kubeconfig").write_text(json.dumps(both))
     os.environ["KUBECONFIG"] = str(Path("both.kubeconfig").resolve())
+
+
+def close_to_first_cluster(dev: Cluster) -> None:
+    """Drops all packets from the first cluster's pods to the API server of `dev`."""
+    port = json.loads(Path(dev.kubeconfig).read_text())["clusters"][0]["cluster"]["server"].rsplit(":", 1)[1]
+    group = os.environ["PODS_GROUP"]
+    rule = f"type filter hook output priority 0; meta skgid {group} tcp dport {port} drop"
+    run("nft", "-f-", stdin=f"table inet dev {{\nchain output {{\n{rule}\n}}\n}}\n")
+    connect = f"curl --silent --max-time 2 127.0.0.1:{port}"
+    assert subprocess.getstatusoutput(f"setpriv --regid={group} --clear-groups {connect}")[0] == CURL_TIMEOUT
+    assert subprocess.getstatusoutput(connect)[0] == 0
+    say("ok    dev's API server accepts no connection from the pods of prod")
 
 
 def start_operator(dev: Cluster, link: Link) -> subprocess.Popen[bytes]:
@@ -167,13 +180,10 @@ def two_clusters(prod: Cluster) -> None:
     dev, link = Cluster("dev", 8092), Link()
     dev.install_karpenter()
     add_context(prod, dev)
+    close_to_first_cluster(dev)
     operator = join(prod, dev, link)
     share_manifest(prod, dev)
     share(prod, dev)
-    port = json.loads(Path(dev.kubeconfig).read_text())["clusters"][0]["cluster"]["server"].rsplit(":", 1)[1]
-    callers = [line for line in run("ss", "-Htnp", f"dport = {port}").splitlines() if "bigfleet" in line]
-    assert callers and all(f"pid={operator.pid}," in line for line in callers), callers
-    say("ok    of BigFleet's programs, only dev's operator has connections to dev's API server")
 
     pods, created, link.is_cut = dev.running("app"), (prod.decisions()[0], dev.decisions()[0]), True
     began = time.monotonic()
@@ -185,9 +195,7 @@ def two_clusters(prod: Cluster) -> None:
     say(f"ok    cut off, dev has got a node from its Karpenter after {time.monotonic() - began:.0f} s")
     doctor_says("dev")
     link.is_cut = False
-    until(
-        "its nodes are adopted", lambda: all("bigfleet.lucy.sh/pool" in it["metadata"]["labels"] for it in dev.nodes())
-    )
+    dev.await_adoption()
     look = lambda: pods.items() <= dev.running("app").items() and len(dev.claims("shared")) == 3
     during(30, "no pod is evicted, and no host is left over", look)
 

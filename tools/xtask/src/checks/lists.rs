@@ -20,6 +20,7 @@ const GO: Need = Need::Program("go");
 const CHARTS: &[Need] = &[GO, Need::Sandbox, Need::Program("prometheus"), Need::Program("promtool")];
 const IMAGE: &[Need] = &[CHARTS[0], CHARTS[1], CHARTS[2], CHARTS[3], Need::Program("umoci")];
 const STORY: &[Need] = &[GO, Need::Hosts, Need::Program("python3")];
+const TWO_CLUSTERS: &[Need] = &[STORY[0], STORY[1], STORY[2], Need::Program("nft")];
 const BROWSER: &[Need] = &[Need::Program("npm"), Need::Browser];
 const BOOK: Check = check("book", &[Need::Program("mdbook")], &["xtask book"]);
 
@@ -55,7 +56,7 @@ pub(super) const RELEASE: &[Check] = &[
     check("ec2", STORY, &["xtask e2e-nodes --script providers/ec2/e2e/story.py"]),
     check(
         "karpenter",
-        STORY,
+        TWO_CLUSTERS,
         &["xtask e2e-nodes --script providers/karpenter/e2e/story.py --second-cluster"],
     ),
     check("karpenter-aws", STORY, &["xtask e2e-nodes --script providers/karpenter/e2e/aws.py"]),

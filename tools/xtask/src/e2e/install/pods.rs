@@ -3,6 +3,7 @@
 //! has a loopback address of its own.
 
 use std::collections::BTreeMap;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -31,6 +32,8 @@ pub(in crate::e2e) struct Pods {
     kubectl: Kubectl,
     folder: PathBuf,
     server: String,
+    /// The group of the processes on this machine, if it is not that of this program.
+    group: Option<u32>,
     running: BTreeMap<String, Running>,
 }
 
@@ -45,7 +48,12 @@ fn text(value: &Value) -> &str {
 impl Pods {
     pub(in crate::e2e) fn new(plane: &Plane, folder: &Path) -> Self {
         let (kubectl, server) = (plane.admin().clone(), plane.server());
-        Self { kubectl, folder: folder.to_owned(), server, running: BTreeMap::new() }
+        Self { kubectl, folder: folder.to_owned(), server, group: None, running: BTreeMap::new() }
+    }
+
+    /// Runs the processes in a group of this machine, by which a firewall can recognise them. That needs root.
+    pub(in crate::e2e) fn in_group(self, group: u32) -> Self {
+        Self { group: Some(group), ..self }
     }
 
     /// Starts the pods that the scheduler has bound, and kills those that are gone. Fails when a process has ended.
@@ -110,6 +118,9 @@ impl Pods {
     fn command(&self, pod: &Value) -> Result<Command> {
         let container = &pod["spec"]["containers"][0];
         let mut command = Command::new("bwrap");
+        if let Some(group) = self.group {
+            command.gid(group);
+        }
         command.args([
             "--die-with-parent",
             "--clearenv",

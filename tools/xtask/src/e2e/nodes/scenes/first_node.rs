@@ -90,12 +90,14 @@ pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
     Ok(())
 }
 
-/// Runs the program of `--script` in place of the page's commands. It starts hosts with `$HOST_SCRIPT`.
+/// Runs the program of `--script` in place of the page's commands. It starts hosts with `$HOST_SCRIPT`. The first cluster's
+/// pods run in the group `$PODS_GROUP`.
 pub(super) fn script(lab: &mut Lab) -> Result<()> {
+    const GROUP: u32 = 4000;
     prepare(lab)?;
-    lab.pods = Some(Pods::new(&lab.a().plane, &lab.folder));
+    lab.pods = Some(Pods::new(&lab.a().plane, &lab.folder).in_group(GROUP));
     let mut shell = guide::shell(&lab.folder, lab.a().kubectl().kubeconfig(), r#"../script play "$@""#)?;
-    shell.arg("script").args(&lab.script_args);
+    shell.arg("script").args(&lab.script_args).env("PODS_GROUP", GROUP.to_string());
     let mut script = shell.env("HOST_SCRIPT", host::script("host.sh")).spawn()?;
     let status = lab.within(u32::MAX, "the script has ended", |_| script.try_wait()?.context("it runs"))?;
     ensure(status.is_some_and(|status| status.success()), || "the script failed".to_owned())
