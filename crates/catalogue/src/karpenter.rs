@@ -6,13 +6,15 @@
 
 mod report;
 mod requirements;
+mod service;
 
 use bigfleet_types::Quantity;
 use serde_json::{Value, json};
 
 pub use crate::list::{AUTO_MODE_PREFIX, AWS_PREFIX};
-pub use report::{PoolReport, REPORT_ANNOTATION, REPORT_LEASE, split_service};
+pub use report::{PoolReport, REPORT_ANNOTATION, REPORT_LEASE};
 pub use requirements::{Requirement, Requirements};
+pub use service::Service;
 
 /// The annotation by which a NodePool is given to BigFleet. Its value is [`ANY_CLUSTER`], or the id of the only cluster in
 /// which it applies.

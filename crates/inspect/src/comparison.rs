@@ -106,7 +106,7 @@ impl From<&PoolComparison> for ComparedPool {
             (_, Some(share)) => format!(
                 "{:.1} % {} for equal requests",
                 100.0 * share.abs(),
-                if share < 0.0 { "dearer" } else { "cheaper" }
+                if share < 0.0 { "more expensive" } else { "cheaper" }
             ),
         };
         Self {
@@ -146,7 +146,7 @@ mod tests {
         assert_eq!(result, (Some(3.0), "20.0 % cheaper for equal requests".to_owned()));
         assert_eq!(
             compared([Some((48.0, 10.0, 100.0)), Some((24.0, 11.0, 100.0))]).1,
-            "10.0 % dearer for equal requests"
+            "10.0 % more expensive for equal requests"
         );
     }
 

@@ -10,6 +10,7 @@ mod tunnel;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bigfleet_catalogue::karpenter;
 use bigfleet_net::admin::{Addr, BuildInfo, Pages, Readiness, supervise};
 use bigfleet_net::clock::SystemClock;
 use bigfleet_net::metrics::{Buckets, histogram};
@@ -32,7 +33,6 @@ pub use endpoint::external_endpoint;
 use metrics::Running;
 pub use statics::statics;
 pub use tokens::Minting;
-pub use tunnel::KarpenterService;
 
 /// The shutdown timeout for the session with the shard.
 const SESSION_END: Duration = Duration::from_secs(4);
@@ -65,7 +65,7 @@ pub struct Options {
     /// Whether placement steers only if the operator may patch pods when it becomes the leader.
     pub steers_if_permitted: bool,
     /// If set, the leader opens a tunnel for the Karpenter provider.
-    pub karpenter: Option<KarpenterService>,
+    pub karpenter: Option<karpenter::Service>,
 }
 
 /// The reason that the operator exited without being asked to stop.

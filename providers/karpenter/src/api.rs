@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use bigfleet_catalogue::karpenter::Service;
 use futures::stream::{BoxStream, StreamExt as _};
 use http::Method;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
@@ -73,22 +74,6 @@ pub(crate) fn denial(action: &str) -> String {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
-    }
-}
-
-/// Karpenter's Service.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Service {
-    pub(crate) namespace: String,
-    /// With its port.
-    pub(crate) name: String,
-}
-
-impl Service {
-    /// Reads `NAMESPACE/NAME:PORT`.
-    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
-        let (namespace, name) = bigfleet_catalogue::karpenter::split_service(text)?;
-        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
     }
 }
 

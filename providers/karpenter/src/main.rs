@@ -22,6 +22,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use bigfleet_catalogue::Catalogue;
+use bigfleet_catalogue::karpenter::Service;
 use bigfleet_provider_kit::single_use::Platform;
 use bigfleet_provider_kit::standard;
 use bigfleet_types::ClusterId;
@@ -35,8 +36,8 @@ struct Flags {
     #[arg(long, value_name = "FILE")]
     prices: Option<PathBuf>,
     /// With --cluster-id, the Service whose metrics have Karpenter's prices of EC2
-    #[arg(long, value_name = "NAMESPACE/NAME:PORT", default_value = "kube-system/karpenter:8080", value_parser = api::Service::parse)]
-    karpenter_service: api::Service,
+    #[arg(long, value_name = "NAMESPACE/NAME:PORT", default_value = "kube-system/karpenter:8080", value_parser = Service::parse)]
+    karpenter_service: Service,
     /// The most free slots of all node classes together. Beyond it, only the cheapest types of each shape are offered
     #[arg(long, value_name = "COUNT", default_value_t = 60_000)]
     max_slots: usize,

@@ -3,11 +3,12 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
+use bigfleet_catalogue::karpenter::Service;
 use bigfleet_types::{CapacityType, Resources, Rounding};
 use http::Method;
 use serde_json::Value;
 
-use crate::api::{Api, Service};
+use crate::api::Api;
 
 const PRICE: &str = "karpenter_cloudprovider_instance_type_offering_price_estimate{";
 const AVAILABLE: &str = "karpenter_cloudprovider_instance_type_offering_available{";

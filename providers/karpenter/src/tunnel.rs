@@ -1,5 +1,6 @@
 //! A client for the API server of a cluster whose operator has opened a tunnel.
 
+use bigfleet_catalogue::karpenter::Service;
 use bigfleet_provider_kit::single_use::Tunnel;
 use futures::FutureExt as _;
 use hyper::client::conn::http2;
@@ -7,7 +8,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use kube::client::Body;
 use tower::BoxError;
 
-use crate::api::{Api, Service};
+use crate::api::Api;
 
 /// The client, and the future that drives its connection and ends with it.
 pub(crate) fn connect(

@@ -23,14 +23,3 @@ pub struct PoolReport {
     /// What would work less well.
     pub warnings: Vec<String>,
 }
-
-/// Splits `NAMESPACE/NAME:PORT`, which names Karpenter's Service, at the slash.
-///
-/// # Errors
-/// The text has another form.
-pub fn split_service(text: &str) -> Result<(&str, &str), &'static str> {
-    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-/:".contains(c));
-    let parts =
-        text.split_once('/').filter(|(_, name)| is_plain && name.contains(':') && !name.contains('/'));
-    parts.ok_or("expected NAMESPACE/NAME:PORT, such as kube-system/karpenter:8080")
-}

@@ -8,10 +8,11 @@ mod renewal;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use bigfleet_catalogue::karpenter;
 use bigfleet_kubernetes::client::Limits;
 use bigfleet_kubernetes::default_pool::DefaultPool;
 use bigfleet_kubernetes::disruption_file::DisruptionFile;
-use bigfleet_kubernetes::operator::{self, KarpenterService, Options};
+use bigfleet_kubernetes::operator::{self, Options};
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_kubernetes::{connect, crd, lease, shell};
 use bigfleet_net::tls::{Expect, Role, Tls};
@@ -392,7 +393,7 @@ async fn start_ctl_proxy(flags: &Flags, session: &session::Options) -> Outcome {
 
 fn run(flags: &Flags) -> Outcome {
     flags.log.start();
-    let karpenter = flags.karpenter_service.as_deref().map(KarpenterService::parse).transpose();
+    let karpenter = flags.karpenter_service.as_deref().map(karpenter::Service::parse).transpose();
     let karpenter = karpenter.map_err(|problem| Failure::Usage(format!("--karpenter-service: {problem}")))?;
     let member = membership(flags)?;
     let mut service = service_options(flags, member.as_ref())?;

@@ -8,7 +8,7 @@ import { offer, pods } from "./processes";
 const COMMITMENTS = [
   { use: "full", machines: 2, type: "large", bill: "0.90" },
   { use: "partly used", machines: 8, type: "large", bill: "2.00" },
-  { use: "unused", machines: 4, type: "dear", bill: "2.20" },
+  { use: "unused", machines: 4, type: "costly", bill: "2.20" },
 ];
 
 for (const { use, machines, type, bill } of COMMITMENTS) {
@@ -20,7 +20,7 @@ commitments:
     covers: {machines: ${machines}}
     dollarsPerHour: ${machines * 0.25}
 `;
-    const offers = [offer("large", 10, 0.4), offer("dear", 4, 0.4, { resources: { cpu: "2", memory: "4Gi" } })];
+    const offers = [offer("large", 10, 0.4), offer("costly", 4, 0.4, { resources: { cpu: "2", memory: "4Gi" } })];
     const { url, shard, program } = await lab.allInOne(offers, `--policy-file=${lab.file("policy.yaml", policy)}`);
     lab.operator(shard, "prod").wants(pods(3, { cpu: 8 }, 100));
     await eventually(url, "/fleet/overview", (totals) => totals.machinesByState.Configured).toBe(3);
@@ -33,7 +33,7 @@ commitments:
         .replaceAll('"', "")
         .split(/\r?\n/)
         .map((line) => line.split(","));
-      const change = { kind: "setPrice", instanceType: "dear", dollarsPerHour: 0.5 };
+      const change = { kind: "setPrice", instanceType: "costly", dollarsPerHour: 0.5 };
       const post = {
         method: "POST",
         headers: { "content-type": "application/json" },

@@ -34,15 +34,15 @@ impl Commitment {
         let filled = |(list, amount): (NanoDollars, i64)| list.scaled(self.amount as f64 / amount as f64);
         let mut lists = Vec::from_iter(machines.into_iter().map(filled));
         lists.sort_unstable();
-        let Some(&dearest) = lists.last().filter(|_| self.amount > 0 && !self.is_price_confirmed) else {
+        let Some(&highest) = lists.last().filter(|_| self.amount > 0 && !self.is_price_confirmed) else {
             return PriceCheck::Accepted;
         };
         // A catalogue's cheapest type would make almost any price plausible, though the commitment is not limited to it.
         let median = lists[(lists.len() - 1) / 2];
         if price < median.scaled(LEAST_PART) {
             PriceCheck::Implausible { list: median }
-        } else if price > dearest.scaled(GREATEST_PART) {
-            PriceCheck::Implausible { list: dearest }
+        } else if price > highest.scaled(GREATEST_PART) {
+            PriceCheck::Implausible { list: highest }
         } else {
             PriceCheck::Accepted
         }

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use bigfleet_catalogue::karpenter::REPORT_LEASE;
+use bigfleet_catalogue::karpenter::{REPORT_LEASE, Service};
 use bigfleet_net::backoff::Backoff;
 use bigfleet_net::{channel, describe, tunnel};
 use bigfleet_operator::session;
@@ -29,48 +29,29 @@ const NOT_NEEDED: Duration = Duration::from_secs(60);
 /// Above the size limit of any object.
 const REQUEST_BYTES: usize = 4 << 20;
 
-/// Karpenter's Service.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct KarpenterService {
-    namespace: String,
-    /// With its port.
-    name: String,
-}
-
-impl KarpenterService {
-    /// Reads `NAMESPACE/NAME:PORT`.
-    ///
-    /// # Errors
-    /// It has another form.
-    pub fn parse(text: &str) -> Result<Self, &'static str> {
-        let (namespace, name) = bigfleet_catalogue::karpenter::split_service(text)?;
-        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
-    }
-
-    fn allows(&self, method: &Method, path: &str) -> bool {
-        let parts = Vec::from_iter(path.split('/').skip(1));
-        let is_plain = |part: &&str| {
-            part.starts_with(|c: char| c.is_ascii_alphanumeric())
-                && part.chars().all(|c| c.is_ascii_alphanumeric() || "-.:".contains(c))
-        };
-        parts.iter().all(is_plain)
-            && match (method.as_str(), &parts[..]) {
-                ("GET", ["apis", _] | ["api", "v1", "namespaces", "default", "events"])
-                | ("GET", ["apis", "karpenter.sh", "v1", "nodepools" | "nodeclaims"])
-                | ("GET", ["apis", "karpenter.sh", "v1", "nodepools" | "nodeclaims", _])
-                | ("POST", ["apis", "karpenter.sh", "v1", "nodeclaims"])
-                | ("PATCH" | "DELETE", ["apis", "karpenter.sh", "v1", "nodeclaims", _])
-                | ("POST", ["apis", "authorization.k8s.io", "v1", "selfsubjectaccessreviews"]) => true,
-                ("GET", ["apis", _, _, resource, _]) => resource.ends_with("nodeclasses"),
-                ("GET", ["api", "v1", "namespaces", namespace, "services", name, "proxy", "metrics"]) => {
-                    *namespace == self.namespace && *name == self.name
-                }
-                ("PATCH", ["apis", "coordination.k8s.io", "v1", "namespaces", namespace, "leases", name]) => {
-                    *namespace == self.namespace && *name == REPORT_LEASE
-                }
-                _ => false,
+fn is_allowed(karpenter: &Service, method: &Method, path: &str) -> bool {
+    let parts = Vec::from_iter(path.split('/').skip(1));
+    let is_plain = |part: &&str| {
+        part.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && part.chars().all(|c| c.is_ascii_alphanumeric() || "-.:".contains(c))
+    };
+    parts.iter().all(is_plain)
+        && match (method.as_str(), &parts[..]) {
+            ("GET", ["apis", _] | ["api", "v1", "namespaces", "default", "events"])
+            | ("GET", ["apis", "karpenter.sh", "v1", "nodepools" | "nodeclaims"])
+            | ("GET", ["apis", "karpenter.sh", "v1", "nodepools" | "nodeclaims", _])
+            | ("POST", ["apis", "karpenter.sh", "v1", "nodeclaims"])
+            | ("PATCH" | "DELETE", ["apis", "karpenter.sh", "v1", "nodeclaims", _])
+            | ("POST", ["apis", "authorization.k8s.io", "v1", "selfsubjectaccessreviews"]) => true,
+            ("GET", ["apis", _, _, resource, _]) => resource.ends_with("nodeclasses"),
+            ("GET", ["api", "v1", "namespaces", namespace, "services", name, "proxy", "metrics"]) => {
+                *namespace == karpenter.namespace && *name == karpenter.name
             }
-    }
+            ("PATCH", ["apis", "coordination.k8s.io", "v1", "namespaces", namespace, "leases", name]) => {
+                *namespace == karpenter.namespace && *name == REPORT_LEASE
+            }
+            _ => false,
+        }
 }
 
 fn failure(code: StatusCode, message: &str) -> Response<Body> {
@@ -80,10 +61,10 @@ fn failure(code: StatusCode, message: &str) -> Response<Body> {
     response
 }
 
-async fn answer(client: Client, karpenter: KarpenterService, request: Request<Incoming>) -> Response<Body> {
+async fn answer(client: Client, karpenter: Service, request: Request<Incoming>) -> Response<Body> {
     let (head, body) = request.into_parts();
     let Some(target) =
-        head.uri.path_and_query().filter(|target| karpenter.allows(&head.method, target.path()))
+        head.uri.path_and_query().filter(|target| is_allowed(&karpenter, &head.method, target.path()))
     else {
         let (method, path) = (head.method, head.uri.path());
         tracing::warn!(%method, path, "refused a request of the provider");
@@ -112,7 +93,7 @@ async fn answer(client: Client, karpenter: KarpenterService, request: Request<In
 pub(super) struct Tunnel {
     /// Without the operator's rate limits, because the provider has its own.
     pub(super) client: Client,
-    pub(super) karpenter: KarpenterService,
+    pub(super) karpenter: Service,
 }
 
 impl Tunnel {
@@ -147,7 +128,7 @@ impl Tunnel {
         let channel = channel::connect_lazy(address, &session.channel).map_err(|error| invalid(&error))?;
         let (connection, sent, receiver) = tunnel::pipe();
         let mut request = tonic::Request::new(sent.map(|data| TunnelData { data: data.into() }));
-        let KarpenterService { namespace, name } = &self.karpenter;
+        let Service { namespace, name } = &self.karpenter;
         for (key, value) in [
             (tunnel::CLUSTER_ID, session.cluster_id.to_string()),
             (tunnel::KARPENTER_SERVICE, format!("{namespace}/{name}")),
@@ -173,10 +154,10 @@ mod tests {
 
     #[test]
     fn the_provider_gets_karpenters_objects_and_none_of_the_operators_other_rights() {
-        let karpenter = KarpenterService::parse("kube-system/karpenter:8080").unwrap();
+        let karpenter = Service::parse("kube-system/karpenter:8080").unwrap();
         let allows = |request: &str| {
             let (method, path) = request.split_once(' ').unwrap();
-            karpenter.allows(&method.parse().unwrap(), path)
+            is_allowed(&karpenter, &method.parse().unwrap(), path)
         };
         for request in [
             "GET /apis/karpenter.sh/v1/nodepools",

@@ -43,9 +43,7 @@ impl Karpenter {
     /// Finds the NodePools that are taken over, and lowers the limits of their CapacityPools to theirs. Returns those that
     /// Karpenter tries for a pod, in its order.
     pub(super) fn refresh(&mut self, config: &Config, capacity_pools: &mut [Pool]) -> Vec<Pool> {
-        let taken =
-            self.node_pools.iter().filter(|(_, pool)| pool.view().check_takeover(&config.cluster_id).is_ok());
-        self.taken = taken.map(|(name, _)| name.clone()).collect();
+        self.taken = self.taken_over(config).cloned().collect();
         let mut tried = Vec::new();
         for (name, node_pool) in &self.node_pools {
             let Ok(pool) = Pool::parse(&node_pool.for_pods(), &config.disruption) else { continue };
@@ -67,7 +65,12 @@ impl Karpenter {
 
     /// Whether any NodePool is taken over, even before [`Self::refresh`].
     pub(super) fn has_takeover(&self, config: &Config) -> bool {
-        self.node_pools.values().any(|pool| pool.view().check_takeover(&config.cluster_id).is_ok())
+        self.taken_over(config).next().is_some()
+    }
+
+    fn taken_over(&self, config: &Config) -> impl Iterator<Item = &String> {
+        let pools = self.node_pools.iter();
+        pools.filter(|(_, pool)| pool.view().check_takeover(&config.cluster_id).is_ok()).map(|(name, _)| name)
     }
 
     pub(crate) fn taken(&self, name: &str) -> Option<&NodePool> {
