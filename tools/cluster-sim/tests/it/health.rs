@@ -159,6 +159,22 @@ fn a_failed_configure_does_not_abandon_the_other_machines_of_its_zone() {
 }
 
 #[test]
+fn a_spot_host_that_is_taken_back_does_not_count_against_its_zone() {
+    let spot =
+        MachineClass { capacity_type: "spot".to_owned(), ..MachineClass::new("spot", 1, "8", "32Gi", 0.1) };
+    let mut sim = Sim::on(&[vec![spot], two_zones()].concat());
+    sim.run(&Workload::deployment("web", 1, "5"), 1);
+    let node = sim.world.nodes(0).remove(0);
+    sim.world.lose_host(&node);
+    sim.kubectl(&format!("delete node {node}"));
+    sim.wait(150);
+    sim.expect("running==1 creates==2");
+    assert!(
+        sim.world.provider_machines().all(|machine| machine.host.is_none() || &*machine.zone == "zone-a")
+    );
+}
+
+#[test]
 fn deleting_the_working_nodes_of_failed_machines_does_not_count_against_their_zone() {
     let mut sim = Sim::on(&two_zones());
     sim.run(&Workload::deployment("web", 3, "5"), 3);

@@ -40,14 +40,18 @@ pub(crate) struct Outages {
 /// When a machine failed. For one that never joined, only later machines show that the fault is over.
 fn failed_at(machine: &Machine, cluster: &Cluster, config: &Config) -> Option<UnixNanos> {
     let has_timed_out = |at: UnixNanos| at.since(machine.bound_at) >= config.node_failure_timeout;
+    let node = machine.node.as_deref().and_then(|name| cluster.node(name));
     match machine.health {
         _ if machine.binding == Binding::Draining || machine.is_cleaned_up => None,
         // The shard avoids an offering whose Configures fail. Blaming the zone would abandon its other joining machines.
         // After a timeout, however, the pod would otherwise wait as long for each other type in that zone.
         Health::NeverJoined(_) if machine.failed_at.is_some_and(|at| !has_timed_out(at)) => None,
+        // A cloud takes spot hosts back in a working zone, and the shard avoids their offering.
+        Health::Unready(_) if machine.is_spot() && (machine.binding == Binding::Failed || node.is_none()) => {
+            None
+        }
         // After a restart, only the Node shows which machines have come up since.
         Health::Unready(seen) => {
-            let node = machine.node.as_deref().and_then(|name| cluster.node(name));
             Some(node.and_then(|(node, _)| node.status.ready_changed).map_or(seen, |at| at.min(seen)))
         }
         Health::NeverJoined(at) => Some(at),
