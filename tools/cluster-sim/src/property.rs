@@ -4,6 +4,7 @@
 mod awkward;
 mod draws;
 mod excuses;
+mod fit;
 mod incidents;
 mod installation;
 mod monitor;

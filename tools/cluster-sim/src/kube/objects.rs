@@ -152,7 +152,7 @@ impl Pod {
         self.spec().node_name.as_deref()
     }
 
-    pub(super) fn nominated(&self) -> Option<&str> {
+    pub(crate) fn nominated(&self) -> Option<&str> {
         self.object.status.as_ref()?.nominated_node_name.as_deref()
     }
 

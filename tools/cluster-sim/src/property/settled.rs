@@ -1,13 +1,12 @@
 //! Checks a cluster's state once it has settled.
 
-use std::cmp::Reverse;
 use std::time::Duration;
 
 use bigfleet_operator::placement::SHORT_LIVED_TAINT;
 use bigfleet_types::MachineState;
-use bigfleet_types::chance::{Rng as _, Seeded};
 
 use super::awkward::PERIODIC;
+use super::fit::{certainly_fit, follows, may_fit};
 use super::monitor::{Monitor, protection};
 use super::offer::{Offer, is_avoided, offers};
 use super::pools::{self, Pool};
@@ -19,7 +18,7 @@ use super::{QUIET, Rule, Violation, violated};
 use crate::coverage;
 use crate::history::Event;
 use crate::kube::Cluster;
-use crate::kube::filter::{NodeView, View, enforced_spread};
+use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{affinity_terms, term_matches};
 use crate::kube::objects::{Phase, Pod, ZONE};
 use crate::provider::Slot;
@@ -29,13 +28,12 @@ use crate::world::World;
 /// From Unschedulable to the Warning: 30 s after the verdict, which takes up to a roll-up period.
 const WARNING_LIMIT: Duration = seconds(40);
 
-/// The number of random placements that must also succeed before pods count as certain to fit.
-const RANDOM_PLACEMENTS: usize = 32;
-
 /// From the last new pod until a node that was kept for growth is gone: a quarter of an hour, and the timers of a reclaim.
 const GROWTH_ENDS: Duration = seconds(1200);
 /// From an eviction until its successor moves as readily as any pod: an hour, and the timers of a reclaim.
 const MOVE_ENDS: Duration = seconds(4000);
+/// How long a node keeps its taint after a protected pod has started there: the pod's first hour, ten minutes and a margin.
+const TAINT_ENDS: Duration = Duration::from_mins(75);
 /// The dollars an hour that pay for one eviction with the default settings, rounded up.
 const EVICTION_PER_HOUR: f64 = 0.036;
 /// The part of a node's price that pays for running it beside its replacement, rounded up.
@@ -210,7 +208,7 @@ pub(super) fn may_be_waiting(world: &World, at: usize) -> bool {
     let mut taints = world.sites[at].cluster.nodes.values().flat_map(|node| node.taints());
     within(GROWTH_ENDS).any(is_new_pod)
         || within(MOVE_ENDS).any(|event| matches!(event, Event::Evicted { .. }))
-        || (taints.any(|taint| taint.key == SHORT_LIVED_TAINT) && within(MOVE_ENDS).any(is_new_pod))
+        || (taints.any(|taint| taint.key == SHORT_LIVED_TAINT) && within(TAINT_ENDS).any(is_new_pod))
 }
 
 fn check_headroom<'a>(cluster: &Cluster, view: &View<'a>, offers: &'a [Offer<'a>]) -> Result<(), Violation> {
@@ -391,7 +389,10 @@ fn check_needed<'a>(
     };
     let (view, lower) = (&view, pools::nodes_of_lower_weight(world, slot));
     let is_allowed = |other: usize| {
-        other != at && (renewals.due.contains(name) || !lower.contains(view.nodes[other].node.name()))
+        let to = view.nodes[other].node.name();
+        // A preference gives way only to a rollout, which a move between due nodes does not advance.
+        let keeps_preference = renewals.may_be_due(to) && pods.iter().any(|pod| has_preference(pod));
+        other != at && (renewals.due.contains(name) || !lower.contains(to)) && !keeps_preference
     };
     let is_certain = certainly_fit(view, at, &pods, |other| {
         let NodeView { node, pods, .. } = &view.nodes[other];
@@ -432,70 +433,4 @@ fn check_needed<'a>(
     coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &excuses);
     movable.extend(buffer.is_none().then_some((at, slot.class.price_per_hour, pods, pool)));
     Ok(None)
-}
-
-/// Whether a pod has affinity to another workload.
-fn follows(pod: &Pod) -> bool {
-    affinity_terms(pod).iter().any(|term| !term_matches(term, pod, pod))
-}
-
-/// Whether the pods of node `from` fit on the `allowed` nodes under every placement that is tried.
-///
-/// It tries the fullest, the emptiest and random nodes, both before and after the old pods have terminated.
-/// BigFleet is not required to find a fit that depends on luck.
-fn certainly_fit<'a>(
-    view: &View<'a>,
-    from: usize,
-    pods: &[&'a Pod],
-    allowed: impl Fn(usize) -> bool,
-) -> bool {
-    let mut pods = pods.to_vec();
-    // In the documented order of eviction: pods with affinity to another workload go last.
-    pods.sort_by_key(|pod| (follows(pod), Reverse((pod.requests.cpu, pod.requests.memory))));
-    let mut chance = Seeded::new(0);
-    let directions = [Some(1), Some(-1)].into_iter().chain([None; RANDOM_PLACEMENTS]);
-    directions.flat_map(|direction| [(direction, true), (direction, false)]).all(|(direction, terminated)| {
-        place(view, (from, terminated), &pods, &allowed, direction, &mut chance)
-    })
-}
-
-/// Whether any of many orders and placements fits the pods of node `from` on the others. Unlike [`certainly_fit`],
-/// it knows nothing of how BigFleet evicts.
-fn may_fit<'a>(view: &View<'a>, from: usize, pods: &[&'a Pod], allowed: impl Fn(usize) -> bool) -> bool {
-    let (mut pods, mut chance) = (pods.to_vec(), Seeded::new(0));
-    pods.sort_by_key(|pod| Reverse((pod.requests.cpu, pod.requests.memory)));
-    // A spread counts no terminating pod, and the emptied node stays one of its domains.
-    let is_spread = pods.iter().any(|pod| enforced_spread(pod).next().is_some());
-    [Some(1), None].into_iter().cycle().take(RANDOM_PLACEMENTS).any(|direction| {
-        let mut fits_if =
-            |terminated| place(view, (from, terminated), &pods, &allowed, direction, &mut chance);
-        let fits = fits_if(false) && (!is_spread || fits_if(true));
-        pods.sort_by_cached_key(|_| chance.next_u64());
-        fits
-    })
-}
-
-/// Places pods in order: on the fullest node for a `direction` of 1, on the emptiest for -1, else on a random one.
-fn place<'a>(
-    view: &View<'a>,
-    (from, terminated): (usize, bool),
-    pods: &[&'a Pod],
-    allowed: &impl Fn(usize) -> bool,
-    direction: Option<i64>,
-    chance: &mut Seeded,
-) -> bool {
-    let mut view = view.clone();
-    if terminated {
-        // A pod that is stuck terminating goes with the node, so it is no target for an affinity either.
-        let leaving = Vec::from_iter(view.nodes[from].pods.iter().copied().filter(|pod| pod.is_workload()));
-        leaving.into_iter().for_each(|pod| view.nodes[from].remove(pod));
-    }
-    pods.iter().all(|pod| {
-        let feasible = view.feasible(pod).into_iter().filter(|at| allowed(*at));
-        let chosen = match direction {
-            Some(direction) => feasible.min_by_key(|at| direction * view.nodes[*at].free.cpu),
-            None => feasible.min_by_key(|_| chance.below(u64::MAX)),
-        };
-        chosen.inspect(|at| view.nodes[*at].add(pod)).is_some()
-    })
 }

@@ -5,7 +5,7 @@ use bigfleet_types::UnixNanos;
 use super::{Memory, Monitor, RACE, STALENESS, successor_key};
 use crate::coverage::{self, Excuse};
 use crate::kube::Cluster;
-use crate::kube::filter::View;
+use crate::kube::filter::{View, enforced_spread};
 use crate::kube::matching::affinity_terms;
 use crate::kube::objects::Pod;
 use crate::property::{Rule, Violation, violated};
@@ -51,6 +51,15 @@ impl Memory {
     }
 }
 
+/// Whether the scheduler is preempting another replica of a pod with a required spread, which changes where that may run.
+fn has_preempted_replica(cluster: &Cluster, pod: &Pod) -> bool {
+    let is_victim = |other: &Pod| {
+        other.deletion.is_some() && cluster.pods.values().any(|new| new.nominated() == other.node())
+    };
+    let replicas = cluster.pods.values().filter(|other| other.owner_uid() == pod.owner_uid());
+    enforced_spread(pod).next().is_some() && replicas.filter(|other| other.node().is_some()).any(is_victim)
+}
+
 impl Monitor {
     /// What the user or a fault has done since an eviction to its successor `pod`.
     fn changes_since(&self, cluster: &Cluster, at: usize, pod: &Pod, evicted: UnixNanos) -> [Excuse; 3] {
@@ -86,6 +95,7 @@ impl Monitor {
                 && !self.clusters[at].view_at(cluster, evicted).feasible(pod).is_empty();
             let mut excuses = self.changes_since(cluster, at, pod, evicted).to_vec();
             excuses.push((has_lost_room, "a pod that was created since took its room"));
+            excuses.push((has_preempted_replica(cluster, pod), "another pod has preempted its replicas"));
             if excuses.iter().any(|(applies, _)| *applies) {
                 coverage::judges(Rule::ScaleDownIsHarmless, DISPLACED, &excuses);
             // A replacement may have to wait until its predecessor has terminated.

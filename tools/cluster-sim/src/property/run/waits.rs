@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::{Attribution, MachineId, UnixNanos};
 
 use super::Run;
 use crate::coverage;
 use crate::kube::objects::Pod;
 use crate::property::offer::{may_await_preemption, seems_to_hold};
+use crate::property::pools::Pool;
 use crate::property::{Rule, Violation, pools, settled};
 use crate::provider::Slot;
 use crate::time::seconds;
@@ -70,7 +71,11 @@ impl Run {
         });
         stalls.filter_map(move |stall| {
             let slot = self.world.provider.slots.get(stall.machine.as_str())?;
-            seems_to_hold(&self.world, at, (slot, stall.pool.as_deref()), pod).then_some(slot)
+            let holds_in = |pool| seems_to_hold(&self.world, at, (slot, pool), pod);
+            // Any pool may claim a machine whose provider has lost its metadata.
+            let pools = Pool::all(&self.world.sites[at].cluster).into_iter().flatten();
+            let mut others = pools.filter(|_| slot.machine.attribution == Attribution::default());
+            (holds_in(stall.pool.as_deref()) || others.any(|pool| holds_in(Some(pool.name)))).then_some(slot)
         })
     }
 
