@@ -134,6 +134,7 @@ scenarios! {
     a_pod_whose_pools_were_full_until_late_in_an_outage_may_still_wait_at_its_end,
     a_drain_stops_when_its_pods_would_only_move_to_an_empty_node_of_the_same_cost,
     a_tiny_cron_job_beside_a_protected_pod_keeps_no_other_node,
+    a_pod_whose_machine_is_in_a_failing_zone_gets_one_elsewhere_as_soon_as_there_is_one,
     a_moved_pod_may_move_again_after_an_hour_although_a_rollout_is_stalled,
     nothing_is_bought_for_affinity_to_a_terminating_pod,
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bigfleet_types::{UnixNanos, keys};
+use bigfleet_types::{MachineId, UnixNanos, keys};
 
 use super::cluster::Cluster;
 use super::io::Config;
@@ -35,6 +35,8 @@ pub(crate) struct Outages {
     pub(crate) mass_failure: MassFailure,
     /// By the provider's name of the zone.
     zones: BTreeMap<String, ZoneFailure>,
+    /// The machines that are joining in those zones, and probably never will.
+    pub(crate) doubtful: BTreeSet<MachineId>,
 }
 
 /// When a machine failed. For one that never joined, only later machines show that the fault is over.
@@ -89,6 +91,13 @@ impl Outages {
             MassFailure::Unexplained
         };
         self.update_zones(now, machines, &failed);
+        let is_doubtful = |id: &&MachineId| {
+            let joining = machines.all.get(*id).filter(|machine| machine.health == Health::Joining);
+            joining
+                .and_then(|machine| machine.label(keys::ZONE))
+                .is_some_and(|zone| self.zones.contains_key(zone))
+        };
+        self.doubtful = machines.unsettled.iter().filter(is_doubtful).cloned().collect();
     }
 
     fn update_zones(&mut self, now: UnixNanos, machines: &Machines, failed: &[(&Machine, UnixNanos)]) {

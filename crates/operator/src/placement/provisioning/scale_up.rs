@@ -225,9 +225,14 @@ impl<'a> Lister<'a, '_> {
         if !is_servable && choice.row.profile.requirements().iter().any(|one| zones::is_zone_key(&one.key)) {
             self.orders.label_keys.insert(keys::ZONE.to_owned());
         }
-        self.orders.pass_over(pick);
+        let (buyer, doubtful) =
+            (Buyer::Workload(pod.workload().clone()), &self.inputs.builder.outages.doubtful);
+        // While its machine is in a failing zone, a pod keeps trying the other zones.
+        if doubtful.is_empty() || !self.orders.coming(&buyer).any(|order| doubtful.contains(&order.machine)) {
+            self.orders.pass_over(pick);
+        }
         let position = self.orders.listing.count(key);
-        let row = self.orders.order(Buyer::Workload(pod.workload().clone()), &choice.row, key, exclusion);
+        let row = self.orders.order(buyer, &choice.row, key, exclusion);
         let outcome = Outcome::Listed { key: key.clone(), row, position, short: !is_servable };
         Ok((outcome, is_servable.then(|| choice.labels.clone())))
     }
