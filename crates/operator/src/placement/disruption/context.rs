@@ -56,6 +56,7 @@ impl<'a> DisruptionContext<'a> {
         self.policy(node).remove_first
             && matches!(self.due.reason(node), Some(Reason::Requested | Reason::Drifted | Reason::Expired))
             && self.due.displacing(node).is_none()
+            && !matches!(self.check_minimum(node), Err(Obstacle::Minimum { can_buy: false, .. }))
             && self.machines.of_node(node).is_some_and(|(_, machine)| {
                 machine.label(keys::CAPACITY_TYPE) == CapacityType::Reserved.label()
             })
@@ -119,9 +120,6 @@ impl<'a> DisruptionContext<'a> {
             self.cluster.nodes.get(node).and_then(|node| self.consolidates_at(node)),
         );
         let why = match waits.filter(|until| !has_waited && self.now < *until) {
-            _ if self.is_irreplaceable(node, pool) => {
-                "needs it for its minimum of nodes, and can buy no other"
-            }
             _ if reason.is_due() || (reason == Reason::Empty && self.due.reason(node).is_some()) => {
                 return Ok(());
             }
@@ -141,28 +139,25 @@ impl<'a> DisruptionContext<'a> {
         Err(Obstacle::Protected(format!("its pool {pool} {why}")))
     }
 
-    /// An unhealthy node is of no use to a minimum. In a pool that can buy nothing, [`Self::check_pool`] decides.
+    /// An unhealthy node is of no use to a minimum. A user's request need not wait for a pool that can buy nothing.
     ///
     /// # Errors
     /// A due node must wait for its successor, because its pool's minimum needs it.
     pub(super) fn check_minimum(&self, node: &str) -> Result<(), Obstacle> {
-        let is_needed = self.pools.minimum.contains(node)
-            && self.due.reason(node) != Some(Reason::Unhealthy)
-            && self.due.displacing(node).is_none();
-        let pool = self.pools.get(self.pool(node)).filter(|pool| is_needed && pool.problem.is_none());
-        pool.map_or(Ok(()), |pool| Err(Obstacle::Minimum(pool.spec.name.clone())))
+        let pool = self.pools.get(self.pool(node)).filter(|_| self.pools.minimum.contains(node));
+        let Some(pool) = pool.filter(|_| self.due.displacing(node).is_none()) else { return Ok(()) };
+        let can_buy = pool.problem.is_none();
+        let is_needed = match self.due.reason(node) {
+            Some(Reason::Unhealthy) => false,
+            Some(Reason::Drifted | Reason::Expired) => true,
+            _ => can_buy,
+        };
+        if is_needed { Err(Obstacle::Minimum { pool: pool.spec.name.clone(), can_buy }) } else { Ok(()) }
     }
 
     /// Whether a node stays for its pool's minimum, so that room on it costs nothing.
     pub(crate) fn stays_for_minimum(&self, node: &str) -> bool {
         self.pools.minimum.contains(node) && self.due.reason(node).is_none()
-    }
-
-    /// Whether a working node is due and belongs to the minimum of a pool that can buy nothing, as after a misspelt requirement.
-    fn is_irreplaceable(&self, node: &str, pool: &str) -> bool {
-        self.pools.minimum.contains(node)
-            && matches!(self.due.reason(node), Some(Reason::Drifted | Reason::Expired))
-            && self.pools.get(Some(pool)).is_some_and(|pool| pool.problem.is_some())
     }
 
     /// Whether a pod of a node is deleted if its eviction is refused.

@@ -173,7 +173,7 @@ impl DisruptionController {
     /// Whether a node's pods have a place to go to, so that at most its pool's minimum keeps it.
     pub(crate) fn is_ready_to_go(&self, node: &str) -> bool {
         let offers = &self.lifecycle.offers;
-        matches!(offers.obstacles.get(node), Some(Obstacle::Minimum(_)))
+        matches!(offers.obstacles.get(node), Some(Obstacle::Minimum { .. }))
             || self.empty_and_due.contains(node)
             || offers.disruptions.offered().contains(node)
             || !offers.disruptions.targets_of(node).is_empty()

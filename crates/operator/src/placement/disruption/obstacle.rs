@@ -38,7 +38,11 @@ pub(super) enum Obstacle {
     /// Its pods would keep this node, which costs as much.
     NoSaving(Arc<str>),
     /// It is due, and this pool would fall below its minimum without it.
-    Minimum(Arc<str>),
+    Minimum {
+        pool: Arc<str>,
+        /// False if no machine meets the pool's requirements, as after a misspelling.
+        can_buy: bool,
+    },
     /// Its evacuation has just been cancelled, for this reason.
     Cancelled(String),
     /// A hold on it or on one of its workloads: the cause, and the end if that is a time.
@@ -94,7 +98,7 @@ impl Obstacle {
     /// Its label in metrics.
     pub(super) fn label(&self) -> &'static str {
         match self {
-            Self::NoRoom(_) | Self::FleetLimit(_) | Self::Minimum(_) => "capacity",
+            Self::NoRoom(_) | Self::FleetLimit(_) | Self::Minimum { .. } => "capacity",
             Self::MassFailure => "mass_failure",
             Self::Budget(..) | Self::Unproven | Self::TooManyRequests | Self::OthersStarting => "budget",
             Self::Backoff(..) | Self::NoSuccessor(_) => "backoff",
@@ -157,7 +161,10 @@ impl fmt::Display for Obstacle {
             Self::NoSaving(node) => {
                 write!(f, "its pods would move to {node}, which is empty and costs no less")
             }
-            Self::Minimum(pool) => write!(
+            Self::Minimum { pool, can_buy: false } => {
+                write!(f, "its pool {pool} needs it for its minimum of nodes, and can buy no other")
+            }
+            Self::Minimum { pool, can_buy: true } => write!(
                 f,
                 "its pool {pool} needs it for its minimum of nodes until another machine has joined; lower minNodes or \
                  replicas to let it go first"
