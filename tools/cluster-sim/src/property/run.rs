@@ -119,10 +119,11 @@ impl Run {
         let is_merge = action
             .is_some_and(|entry| matches!(entry.event, Event::Called { call: Call::Create, .. }))
             && self.monitor.last_replacement >= restarted;
+        let has_aged = action.is_some_and(|entry| settled::may_pay_by_age(&self.world, entry));
         Rule::SteadyDemandIsQuiet.require(
             "restarts cause no action",
             action.is_none(),
-            &[(is_merge, "a merge is found")],
+            &[(is_merge, "a merge is found"), (has_aged, "a move begins to pay with its pods' age")],
             || format!("after restarts alone: {}", action.map(ToString::to_string).unwrap_or_default()),
         )
     }

@@ -16,7 +16,7 @@ use super::scenario::HOPELESS;
 use super::{HOLD, replicas};
 use super::{QUIET, Rule, Violation, violated};
 use crate::coverage;
-use crate::history::Event;
+use crate::history::{Entry, Event};
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{affinity_terms, term_matches};
@@ -32,6 +32,8 @@ const WARNING_LIMIT: Duration = seconds(40);
 const GROWTH_ENDS: Duration = seconds(1200);
 /// From an eviction until its successor moves as readily as any pod: an hour, and the timers of a reclaim.
 const MOVE_ENDS: Duration = seconds(4000);
+/// A saving counts for this long, or for as long as its node's pods have not changed.
+const SHORTEST_PAYBACK: Duration = seconds(2 * 3600);
 /// How long a node keeps its taint after a protected pod has started there: the pod's first hour, ten minutes and a margin.
 const TAINT_ENDS: Duration = Duration::from_mins(75);
 /// The dollars an hour that pay for one eviction with the default settings, rounded up.
@@ -211,6 +213,18 @@ pub(super) fn may_be_waiting(world: &World, at: usize) -> bool {
         || (taints.any(|taint| taint.key == SHORT_LIVED_TAINT) && within(TAINT_ENDS).any(is_new_pod))
 }
 
+/// Whether an action begins to empty an underused node whose saving counts for longer with every moment.
+pub(super) fn may_pay_by_age(world: &World, action: &Entry) -> bool {
+    let Event::Cordoned { node: name } = &action.event else { return false };
+    let recent = || world.history().iter().filter(|entry| entry.at + SHORTEST_PAYBACK > action.at);
+    let is_new_pod = |entry: &Entry| matches!(&entry.event, Event::Bound { pod, node } if node == name && !pod.starts_with(PERIODIC));
+    let is_underused = |entry: &Entry| {
+        matches!(&entry.event, Event::Told { object, reason: "BigFleetReclaim", message, .. }
+            if object.ends_with(name) && message.contains("underused"))
+    };
+    !recent().any(is_new_pod) && recent().any(is_underused)
+}
+
 fn check_headroom<'a>(cluster: &Cluster, view: &View<'a>, offers: &'a [Offer<'a>]) -> Result<(), Violation> {
     if Room::of_buffer(cluster).is_some() {
         coverage::judges(Rule::PodsRun, "a buffer has its room", &[]);
@@ -388,11 +402,13 @@ fn check_needed<'a>(
         node.free.cpu >= 0 && (buffer.is_none() || node.pods.iter().any(|pod| pod.is_workload()))
     };
     let (view, lower) = (&view, pools::nodes_of_lower_weight(world, slot));
+    let (price, evictions) = (slot.class.price_per_hour, EVICTION_PER_HOUR * pods.len() as f64);
     let is_allowed = |other: usize| {
         let to = view.nodes[other].node.name();
-        // A preference gives way only to a rollout, which a move between due nodes does not advance.
-        let keeps_preference = renewals.may_be_due(to) && pods.iter().any(|pod| has_preference(pod));
-        other != at && (renewals.due.contains(name) || !lower.contains(to)) && !keeps_preference
+        // A move between due nodes does not advance a rollout, so it must pay and keep the preferences.
+        let is_needless =
+            renewals.may_be_due(to) && (evictions > price || pods.iter().any(|pod| has_preference(pod)));
+        other != at && (renewals.due.contains(name) || !lower.contains(to)) && !is_needless
     };
     let is_certain = certainly_fit(view, at, &pods, |other| {
         let NodeView { node, pods, .. } = &view.nodes[other];
@@ -405,7 +421,6 @@ fn check_needed<'a>(
             && !cluster.awaits_daemon(name)
             && !renewals.requested.contains(name)
     });
-    let (price, evictions) = (slot.class.price_per_hour, EVICTION_PER_HOUR * pods.len() as f64);
     let pays = evictions <= price || renewals.due.contains(name);
     let fits = pays && (is_certain || may_fit(view, at, &pods, is_allowed));
     let excuses = [(!is_certain, "the fit is not certain")];

@@ -51,6 +51,20 @@ impl Memory {
     }
 }
 
+/// The cluster with the pods that were created since an eviction, and for which the scheduler keeps room from `pod`.
+fn with_nominated<'a>(cluster: &'a Cluster, pod: &Pod, evicted: UnixNanos) -> View<'a> {
+    let is_ahead = |other: &&Pod| {
+        other.node().is_none() && other.priority() > pod.priority() && other.created.after(RACE) >= evicted
+    };
+    let mut view = View::of(cluster);
+    for other in cluster.pods.values().filter(is_ahead) {
+        if let Some(at) = other.nominated().and_then(|node| view.position(node)) {
+            view.nodes[at].add(other);
+        }
+    }
+    view
+}
+
 /// Whether the scheduler is preempting another replica of a pod with a required spread, which changes where that may run.
 fn has_preempted_replica(cluster: &Cluster, pod: &Pod) -> bool {
     let is_victim = |other: &Pod| {
@@ -91,7 +105,7 @@ impl Monitor {
                 coverage::judges(Rule::ScaleDownIsHarmless, DISPLACED, &[(true, "the pod was deleted")]);
                 continue;
             };
-            let has_lost_room = View::of(cluster).feasible(pod).is_empty()
+            let has_lost_room = with_nominated(cluster, pod, evicted).feasible(pod).is_empty()
                 && !self.clusters[at].view_at(cluster, evicted).feasible(pod).is_empty();
             let mut excuses = self.changes_since(cluster, at, pod, evicted).to_vec();
             excuses.push((has_lost_room, "a pod that was created since took its room"));
