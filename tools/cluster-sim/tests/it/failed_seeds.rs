@@ -137,5 +137,6 @@ scenarios! {
     a_pod_whose_machine_is_in_a_failing_zone_gets_one_elsewhere_as_soon_as_there_is_one,
     a_moved_pod_may_move_again_after_an_hour_although_a_rollout_is_stalled,
     nothing_is_bought_for_affinity_to_a_terminating_pod,
+    a_node_stays_for_the_pod_that_preempts_its_last_pod,
     a_protected_node_serves_as_the_minimum_of_a_pool_that_can_buy_nothing,
 }

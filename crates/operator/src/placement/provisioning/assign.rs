@@ -219,6 +219,7 @@ pub(crate) fn record<'a>(
     table: &mut Assignments,
     outcomes: &Outcomes<'a>,
     nominations: Vec<Assignment>,
+    now: UnixNanos,
 ) {
     let (cluster, mut pending, mut nominated) = (simulation.cluster, Vec::new(), Vec::new());
     let mut unmatched: IndexMap<PodKey, Assignment, DefaultHashBuilder> =
@@ -231,7 +232,12 @@ pub(crate) fn record<'a>(
         } else if let Some((node, _)) = pod.pod.nominated.as_deref().and_then(|name| cluster.node(name)) {
             // Its victims are slow, so it gets another machine. Until then the scheduler keeps this room for it.
             simulation.put(&pod.pod.spec, &pod.template.size, Site::Node(node));
-            nominated.push(Assignment::of(pod, node));
+            // That machine may not be available, so the node stays unless its victims are stuck.
+            let has_room_soon = cluster.pods_on(node).any(|other| other.is_leaving(now));
+            nominated.push(match has_room_soon {
+                true => Assignment::expected(cluster, pod, node),
+                false => Assignment::of(pod, node),
+            });
         }
     }
     // The pods of DaemonSets have no outcome, and keep no node.

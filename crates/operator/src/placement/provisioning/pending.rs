@@ -125,7 +125,7 @@ impl Pending {
         self.destinations.follow_drain(now, cluster, &outcomes);
         self.order_machines(simulation, inputs, gangs, orders, &mut outcomes);
 
-        assign::record(simulation, table, &outcomes, nominations);
+        assign::record(simulation, table, &outcomes, nominations, now);
         let reassigned =
             Vec::from_iter(table.changed().iter().filter(|node| machines.of_node(node).is_some()).cloned());
         let changed = inputs.changed.iter().filter_map(|id| machines.all.get(id)?.node.as_ref());
