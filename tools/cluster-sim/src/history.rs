@@ -55,6 +55,8 @@ pub enum Event {
     Cordoned { node: String },
     /// The operator uncordoned a node.
     Uncordoned { node: String },
+    /// The operator removed the taint for short-lived pods from a node, if it had one.
+    Untainted { node: String },
     /// The operator recorded something in a node's annotations.
     Annotated { node: String, annotations: String },
     /// The eviction API accepted an eviction.
@@ -96,6 +98,7 @@ impl fmt::Display for Event {
             Self::Instructed { machine, proposal: false } => write!(f, "shard: orders a drain of {machine}"),
             Self::Cordoned { node } => write!(f, "operator: cordons {node}"),
             Self::Uncordoned { node } => write!(f, "operator: uncordons {node}"),
+            Self::Untainted { node } => write!(f, "operator: {node} short-lived=false"),
             Self::Annotated { node, annotations } => write!(f, "operator: annotates {node} {annotations}"),
             Self::Evicted { pod, node } => write!(f, "operator: evicts {pod} from {node}"),
             Self::GraceCut { pod, node } => write!(f, "the grace period of {pod} on {node} is cut short"),

@@ -160,13 +160,16 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
                 let node = &patch.node;
                 let traced = [
                     ("candidate", patch.candidate),
-                    ("short-lived", patch.short_lived),
+                    ("short-lived", patch.short_lived.filter(|is_on| *is_on)),
                     ("shutting-down", patch.shutting_down),
                 ];
                 let traced = traced
                     .into_iter()
                     .filter_map(|(mark, on)| Some(format!("operator: {node} {mark}={}", on?)));
                 cluster.events.extend(traced.map(Event::Trace));
+                if patch.short_lived == Some(false) {
+                    cluster.events.push(Event::Untainted { node: node.clone() });
+                }
                 if !patch.annotations.is_empty() && patch.labels.is_empty() {
                     let annotations = format!("{:?}", patch.annotations);
                     cluster.events.push(Event::Annotated { node: patch.node, annotations });

@@ -194,7 +194,7 @@ impl Monitor {
                 Event::Defect(text) => return violated(Rule::NoDefect, text.clone()),
                 Event::Told { .. } => {}
                 Event::Bound { pod, .. } if pod.starts_with(PERIODIC) => {}
-                Event::Called { call: Call::Delete, .. } => {}
+                Event::Called { call: Call::Delete, .. } | Event::Untainted { .. } => {}
                 // The scheduler may place pods otherwise than predicted. The node is then kept, and says until when.
                 Event::Annotated { node, .. } => {
                     coverage::judges(

@@ -208,9 +208,11 @@ pub(super) fn may_be_waiting(world: &World, at: usize) -> bool {
     };
     let is_new_pod = |event: &Event| matches!(event, Event::Bound { pod, .. } if !pod.starts_with(PERIODIC));
     let mut taints = world.sites[at].cluster.nodes.values().flat_map(|node| node.taints());
+    let was_tainted = taints.any(|taint| taint.key == SHORT_LIVED_TAINT)
+        || within(QUIET).any(|event| matches!(event, Event::Untainted { .. }));
     within(GROWTH_ENDS).any(is_new_pod)
         || within(MOVE_ENDS).any(|event| matches!(event, Event::Evicted { .. }))
-        || (taints.any(|taint| taint.key == SHORT_LIVED_TAINT) && within(TAINT_ENDS).any(is_new_pod))
+        || (was_tainted && within(TAINT_ENDS).any(is_new_pod))
 }
 
 /// Whether an action begins to empty an underused node whose saving counts for longer with every moment.
