@@ -143,13 +143,28 @@ impl DisruptionController {
                     || !offers.disruptions.targets_of(&node.name).is_empty()
             }
             Disposition::Empty => {
-                // The next Job would land on a due node, and keep it.
                 pool_has_waited()
-                    || (context.due.reason(&node.name).is_some() && node.jobs.is_any(context.now))
+                    || self.goes_between_jobs(context, node)
                     || offers.short_lived.releases_at(context, node).is_some_and(|at| at <= context.now)
             }
             _ => false,
         }
+    }
+
+    /// Whether an empty due node goes at once, because the next Job would land there and keep it. Such nodes go in the order
+    /// in which they became due. Otherwise the Jobs of one that always empties first would keep returning to an older one.
+    fn goes_between_jobs(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
+        let DisruptionContext { now, cluster, due, .. } = context;
+        let Some((_, own)) = due.nodes.get(&node.name).filter(|_| node.jobs.is_any(now)) else {
+            return false;
+        };
+        let is_kept_by_jobs = |other: &NodeState| {
+            other.jobs.is_any(now)
+                && self.lifecycle.offers.disruptions.evacuation(&other.name).is_none()
+                && cluster.workload_pods(other).all(|pod| pod.template.runs_once())
+        };
+        let earlier = due.nodes.iter().filter(|(_, (_, since))| since < own);
+        !earlier.filter_map(|(name, _)| cluster.nodes.get(name)).any(is_kept_by_jobs)
     }
 
     fn disposition(&self, context: DisruptionContext<'_>, machine: &Machine) -> Option<Disposition> {
