@@ -75,7 +75,7 @@ struct Taints<'a, 'o> {
     is_renewing: bool,
     /// Whether a Job that finds every node tainted would land on an empty or offered one.
     jobs_need_room: bool,
-    /// Whether a due node whose machines have joined waits only for its Jobs.
+    /// Whether a due node whose machines have joined waits only for its Jobs, or is between two of them.
     awaits_jobs: bool,
 }
 
@@ -93,11 +93,15 @@ impl<'a, 'o> Taints<'a, 'o> {
             true => drains.is_empty() && jobs.any(|jobs| jobs.recurring(now).is_some()),
             false => jobs.any(|jobs| jobs.is_any(now)),
         };
+        // The next Job is scheduled in the moment after the last one has left the node empty.
+        let is_kept_by_jobs = |name: &Arc<str>| {
+            matches!(offers.obstacles.get(name), Some(Obstacle::Unfinished(_)))
+                || (offers.empty.contains(name)
+                    && cluster.nodes.get(name).is_some_and(|node| node.jobs.is_any(now)))
+        };
         let awaits_jobs = drains.is_empty()
-            && due.nodes.keys().any(|name| {
-                !offers.disruptions.targets_of(name).is_empty()
-                    && matches!(offers.obstacles.get(name), Some(Obstacle::Unfinished(_)))
-            });
+            && (due.nodes.keys())
+                .any(|name| !offers.disruptions.targets_of(name).is_empty() && is_kept_by_jobs(name));
         Self { context, offers, drains, is_renewing, jobs_need_room, awaits_jobs }
     }
 
@@ -153,16 +157,24 @@ impl<'a, 'o> Taints<'a, 'o> {
     /// Whether a new pod would only keep the node from being removed, or take its headroom.
     fn is_about_to_go(&self, node: &NodeState) -> bool {
         let (context, offers, name) = (self.context, self.offers, &*node.name);
-        [offers.disruptions.offered(), &offers.empty, &offers.finishing].iter().any(|all| all.contains(name))
+        let is_due = context.due.reason(name).is_some();
+        // Jobs that end together leave several due nodes empty, just before the next ones are scheduled.
+        let takes_next_job = is_due && node.jobs.is_any(context.now) && self.yields_to_replacement(node);
+        [offers.disruptions.offered(), &offers.finishing].iter().any(|all| all.contains(name))
+            || (offers.empty.contains(name) && !takes_next_job)
             || (context.is_spare(node) && !context.table().is_destination(name))
-            || (context.due.reason(name).is_some() && !self.takes_jobs(node))
+            || (is_due && !self.takes_jobs(node))
+    }
+
+    /// Whether another due node has its new machines, and waits only for its Jobs to go elsewhere.
+    fn yields_to_replacement(&self, node: &NodeState) -> bool {
+        self.awaits_jobs && self.offers.disruptions.targets_of(&node.name).is_empty()
     }
 
     /// The scheduler ignores a soft taint that all nodes have. So the due nodes that cannot go yet lose theirs when Jobs
     /// need a place, or those would keep landing on the node that is to go next.
     fn takes_jobs(&self, node: &NodeState) -> bool {
-        (self.awaits_jobs && self.offers.disruptions.targets_of(&node.name).is_empty())
-            || (self.jobs_need_room && !self.context.cluster.has_job(node))
+        self.yields_to_replacement(node) || (self.jobs_need_room && !self.context.cluster.has_job(node))
     }
 
     /// Asserts, in debug builds, that no destination of a drain is tainted, and that every other node which takes part in a
