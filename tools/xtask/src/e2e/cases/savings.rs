@@ -21,6 +21,8 @@ const SIZES: [(&str, u32); 4] = [("large", 2), ("xlarge", 4), ("2xlarge", 8), ("
 /// Replicas, CPU and memory of each Deployment.
 const WORKLOADS: [(usize, &str, &str); 5] =
     [(6, "1", "2Gi"), (4, "1", "4Gi"), (8, "500m", "1Gi"), (6, "500m", "2Gi"), (8, "250m", "512Mi")];
+/// In dollars. At the default, moving such small pods would pay only after hours.
+const EVICTION_COST: f64 = 0.004;
 /// The most that the settled cost may be, as a multiple of the estimate.
 const TOLERANCE: f64 = 1.1;
 /// The timeout for all replacements.
@@ -104,7 +106,10 @@ fn workloads() -> Vec<Value> {
 fn apply_pool(bed: &Testbed, requirements: &Value) -> Result<()> {
     let pool = json!({
         "apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": "CapacityPool", "metadata": {"name": "main"},
-        "spec": {"template": {"spec": {"requirements": requirements}}},
+        "spec": {
+            "template": {"spec": {"requirements": requirements}},
+            "disruption": {"evictionCost": EVICTION_COST},
+        },
     });
     bed.clusters[0].kubectl().apply(&pool.to_string()).map(drop)
 }
