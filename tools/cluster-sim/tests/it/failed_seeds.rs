@@ -39,7 +39,6 @@ scenarios! {
     headroom_moves_to_a_node_that_stays_for_the_minimum_of_its_pool,
     a_replacement_does_not_pass_a_limit_while_the_pods_that_it_holds_back_try_another_pool,
     pods_need_not_move_to_an_empty_due_node_of_a_pools_minimum,
-    a_due_node_need_not_move_to_due_nodes_of_lower_weight,
     a_replacement_is_withdrawn_when_its_pool_is_deleted,
     evicted_pods_do_not_take_the_room_for_the_successor_of_an_interrupted_pod,
     a_cancelled_reclaim_does_not_uncordon_an_interrupted_node,

@@ -1,6 +1,6 @@
 expect:
   reaches: ["kubelet-off=yes"]
-  at_most: {extra_evictions: 2}
+  at_most: {unused_cents: 1}
 seed: 1798823396
 clusters: 2
 boot_seconds: 2

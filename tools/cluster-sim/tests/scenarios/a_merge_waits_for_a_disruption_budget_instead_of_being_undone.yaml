@@ -1,6 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper", "apply \"PodDisruptionBudget\""]
-  at_most: {unused_cents: 5}
+  at_most: {unused_cents: 5, extra_evictions: 3}
 seed: 3971
 clusters: 3
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
   reaches: ["operator: uncordons", "proposes to reclaim"]
+  at_most: {unused_cents: 14}
 seed: 1798821161
 clusters: 3
 boot_seconds: 2

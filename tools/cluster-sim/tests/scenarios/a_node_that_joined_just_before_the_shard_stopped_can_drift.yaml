@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (drifted"]
+  at_most: {extra_evictions: 3}
 seed: 1052
 clusters: 3
 boot_seconds: 2

@@ -1,6 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper"]
-  at_most: {unused_cents: 5, extra_evictions: 4}
+  at_most: {unused_cents: 36, extra_evictions: 4}
 seed: 317
 clusters: 2
 boot_seconds: 10

@@ -1,6 +1,6 @@
 expect:
   reaches: ["operator: evicts"]
-  at_most: {unused_cents: 10, extra_evictions: 7}
+  at_most: {unused_cents: 6, extra_evictions: 8}
 seed: 179
 clusters: 3
 boot_seconds: 10

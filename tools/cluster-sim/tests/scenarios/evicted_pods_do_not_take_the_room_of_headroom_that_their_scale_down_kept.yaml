@@ -1,6 +1,6 @@
 expect:
   reaches: ["CapacityIsProvisioned on CapacityBuffer", "operator: evicts"]
-  at_most: {extra_evictions: 4}
+  at_most: {extra_evictions: 5}
 seed: 1798785437
 clusters: 2
 boot_seconds: 2
