@@ -118,6 +118,12 @@ def expiry(prod: Cluster) -> None:
     remove_pool(prod, "brief", "expiring")
 
 
+def delete_when_ready(prod: Cluster, claim: Json) -> None:
+    """A simulated node takes pods before it is Ready, and Karpenter would remove it without a drain."""
+    prod.kubectl("wait", "nodeclaim", name(claim), "--for=condition=Ready", "--timeout=5m")
+    prod.kubectl("delete", "nodeclaim", name(claim), "--wait=false")
+
+
 def interruption(prod: Cluster) -> None:
     """Karpenter for AWS answers an interruption by deleting the claim. A budget holds the pod until it has room."""
     add_pool(prod, "cheap", capacity="spot")
@@ -125,7 +131,7 @@ def interruption(prod: Cluster) -> None:
     prod.await_pods("spotted", 1)
     prod.kubectl("create", "pdb", "spotted", "--selector=app=spotted", "--min-available=1")
     before, (claim,) = prod.running("spotted"), prod.claims("cheap")
-    prod.kubectl("delete", "nodeclaim", name(claim), "--wait=false")
+    delete_when_ready(prod, claim)
     until("a node is bought while the pod still runs", lambda: len(prod.nodes("cheap")) == 2)
     assert prod.running("spotted") == before
     prod.kubectl("delete", "pdb", "spotted")
@@ -139,7 +145,7 @@ def deleted_claim(prod: Cluster) -> None:
     prod.deploy("protected", "doomed", 1, annotations=PROTECTED)
     prod.await_pods("protected", 1)
     before, (claim,) = prod.running("protected"), prod.claims("doomed")
-    prod.kubectl("delete", "nodeclaim", name(claim), "--wait=false")
+    delete_when_ready(prod, claim)
     look = lambda: prod.running("protected") == before and len(prod.claims("doomed")) == 1
     during(40, "a protected pod stays on a deleted claim, and nothing is bought", look)
     prod.kubectl("delete", "pod", *before)
