@@ -151,7 +151,9 @@ impl Core {
             (MachineState::Configuring, _) => {
                 self.interruptions.remove(&id);
                 self.cancel_drain(&id);
-                if before != Some(MachineState::Configuring) {
+                // The replay after a reconnect repeats the state of a binding that had already begun.
+                let had_begun = before.map_or(stored == Some(Phase::Registered), |before| before == state);
+                if !had_begun {
                     self.with_placement(|placement| placement.restart_machine(&id));
                 }
             }

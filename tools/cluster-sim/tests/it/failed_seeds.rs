@@ -33,6 +33,7 @@ fn every_stored_scenario_has_a_test() {
 }
 
 scenarios! {
+    a_reconnect_does_not_hide_that_the_node_of_a_joining_machine_was_deleted,
     a_machine_whose_pool_nobody_knows_counts_against_the_limits,
     unused_machines_take_the_pods_of_one_node_if_a_set_that_gains_more_does_not_fit,
     after_a_failure_pods_with_affinity_get_a_machine_in_the_only_zone_that_fits_their_target,
