@@ -61,6 +61,7 @@ fn a_misspelt_step_is_refused() {
 }
 
 stored! {
+    hosts_that_arrive_with_a_price_of_zero_count_against_a_limit_in_dollars: ["lies", "moves"],
     a_deposed_leader_does_not_end_the_refusal_of_a_new_one: ["lost disks", "leader changes"],
     a_recovered_shard_still_claims_a_cluster_whose_operator_it_doubts:
         ["lost disks", "moves", "duplicate clusters"],

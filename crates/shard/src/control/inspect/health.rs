@@ -138,11 +138,10 @@ impl HealthView<'_> {
         }
         let unpriced: i64 = gauges.unpriced.values().map(|(machines, _)| machines).sum();
         let unpriced = if self.ctx.fleet_policy.limits_dollars { unpriced } else { 0 };
-        if gauges.stale_prices + unpriced > 0 {
-            let title = format!(
-                "The provider reports a price of 0 for {}",
-                counted(gauges.stale_prices + unpriced, "machine")
-            );
+        let stale: i64 = gauges.stale_prices.values().map(|(machines, _)| machines).sum();
+        if stale + unpriced > 0 {
+            let title =
+                format!("The provider reports a price of 0 for {}", counted(stale + unpriced, "machine"));
             let cause = match unpriced {
                 0 => "the last known prices stay in use".to_owned(),
                 _ => format!(

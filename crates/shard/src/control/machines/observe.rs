@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{
-    Attribution, ClusterId, HostNotice, Machine, MachineId, MachineState, Observed, Resources, UnixNanos,
+    Attribution, ClusterId, HostNotice, Machine, MachineId, MachineState, NanoDollars, Observed, Resources,
+    UnixNanos,
 };
 use tracing::warn;
 
@@ -17,7 +18,7 @@ use crate::control::machines::rollback::RollbackHandler;
 use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::host::Host;
 use crate::control::state::inventory::operation::{InFlight, Operation, Poll, Stage};
-use crate::control::state::inventory::record::{Offering, Record, Release, lacks_price};
+use crate::control::state::inventory::record::{Offering, Record, Release, lacks_price, offering_of};
 use crate::control::state::ownership::evidence::Proof;
 use crate::control::state::ownership::identities::Origin;
 use crate::control::state::restrictions::cooldowns::cooldown_after;
@@ -158,13 +159,12 @@ impl Observer<'_> {
     fn without_implausible(&mut self, now: UnixNanos, reported: &Arc<Machine>) -> Arc<Machine> {
         let (id, mut believed) = (&reported.id, reported.clone());
         let is_overruled = DisputeHandler!(self).review(now, id, Some(reported));
-        let Some(record) = self.inventory.get(id) else { return believed };
-        let ours = &record.machine;
-        let is_stale =
-            lacks_price(reported) && ours.capacity_type == reported.capacity_type && !lacks_price(ours);
-        if is_stale {
-            Arc::make_mut(&mut believed).price = ours.price;
+        let last_price = lacks_price(reported).then(|| self.last_price(reported)).flatten();
+        if let Some(price) = last_price {
+            Arc::make_mut(&mut believed).price = price;
         }
+        let Some(record) = self.inventory.get(id) else { return believed };
+        let (ours, is_stale) = (&record.machine, last_price.is_some());
         if is_overruled {
             let market = if ours.host == reported.host { &believed } else { ours };
             let (price, interruption_probability) = (market.price, market.interruption_probability);
@@ -174,6 +174,16 @@ impl Observer<'_> {
             MachineUpdater!(self).change(now, id, |record| record.extra_mut().has_stale_price = is_stale);
         }
         believed
+    }
+
+    /// The last known price of a machine, or else of its offering. Without one it counts as free against a limit.
+    fn last_price(&self, machine: &Machine) -> Option<NanoDollars> {
+        match self.inventory.machine(&machine.id) {
+            Some(ours) if ours.capacity_type == machine.capacity_type && !lacks_price(ours) => {
+                Some(ours.price)
+            }
+            _ => self.inventory.gauges().stale_prices.get(&offering_of(machine)).map(|(_, price)| *price),
+        }
     }
 
     /// After a release, an owned or reserved machine is still the hardware that failed, so others are tried first.

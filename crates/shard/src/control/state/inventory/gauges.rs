@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::{
-    CapacityType, ClusterId, Machine, MachineState, PenaltyBucket, ResourceName, StampedPenalty, provider,
+    CapacityType, ClusterId, Machine, MachineState, NanoDollars, PenaltyBucket, ResourceName, StampedPenalty,
+    provider,
 };
 
 use crate::control::state::inventory::record::{Named, Offering, Record, provider_of};
@@ -76,7 +77,8 @@ pub(crate) struct InventoryGauges {
     cooling: i64,
     awaiting_repair: i64,
     failed_hosts: i64,
-    pub(crate) stale_prices: i64,
+    /// The machines whose provider no longer reports their price: their number and the last price of one of them.
+    pub(crate) stale_prices: BTreeMap<Offering, (i64, NanoDollars)>,
     /// The machines that have never had a price: their number and one of them.
     pub(crate) unpriced: BTreeMap<Offering, (i64, Arc<Machine>)>,
     /// How many machines have each resource, apart from those that all have.
@@ -88,6 +90,15 @@ fn bucket(penalty: Option<StampedPenalty>) -> usize {
     let Some(penalty) = penalty else { return 0 };
     let fits = |bucket: &PenaltyBucket| StampedPenalty::from(*bucket) >= penalty;
     usize::from(PenaltyBucket::all().find(fits).unwrap_or(PenaltyBucket::PINNED).number())
+}
+
+/// Counts a record under its offering, which keeps the `sample` of its first one.
+fn count_with_sample<T>(counts: &mut BTreeMap<Offering, (i64, T)>, record: &Record, sample: T, sign: i64) {
+    let (machines, _) = counts.entry(record.offering()).or_insert((0, sample));
+    *machines += sign;
+    if *machines == 0 {
+        counts.remove(&record.offering());
+    }
 }
 
 impl InventoryGauges {
@@ -146,14 +157,11 @@ impl InventoryGauges {
         for (name, _) in machine.capacity().iter().filter(|(name, _)| !UNIVERSAL.contains(&name.as_str())) {
             *self.resources.entry(name.clone()).or_default() += sign;
         }
-        self.stale_prices += sign * i64::from(record.extra().has_stale_price);
+        if record.extra().has_stale_price {
+            count_with_sample(&mut self.stale_prices, record, machine.price, sign);
+        }
         if record.is_unpriced() {
-            let (machines, _) =
-                self.unpriced.entry(record.offering()).or_insert_with(|| (0, machine.clone()));
-            *machines += sign;
-            if *machines == 0 {
-                self.unpriced.remove(&record.offering());
-            }
+            count_with_sample(&mut self.unpriced, record, machine.clone(), sign);
         }
         self.changed = true;
     }
