@@ -129,7 +129,10 @@ def changes_of_hands(prod: Cluster) -> None:
     assert seen.items() <= prod.running("hands").items(), "a pod was evicted"
     assert surplus <= 50, f"{surplus} surplus hosts"
     say(f"ok    50 changes of hands have bought {surplus} surplus hosts, and evicted nothing")
-    remove_pool(prod, "hands", "hands")
+    # The cap on reclaims would let BigFleet take ten minutes for these nodes.
+    prod.migrate("give-back", "hands", "--yes")
+    prod.kubectl("delete", "nodepool/hands", "deployment/hands")
+    prod.await_claims("hands", 0)
 
 
 def park(prod: Cluster, pool: str) -> None:

@@ -15,6 +15,7 @@ from cluster import TYPE, Cluster, during, holds, is_in, name
 EXECUTABLE = "bigfleet-provider-karpenter"
 SYSTEM = "-n=bigfleet-system"
 ROLE = "bigfleet-karpenter.bigfleet-system"
+CLAIM_ANNOTATION = "bigfleet.lucy.sh/max-spot-interruptions"
 PROTECTED = {"karpenter.sh/do-not-disrupt": "true"}
 
 
@@ -34,8 +35,8 @@ def doctor_says(cause: str) -> None:
 
 
 def marks(node: Json) -> list[str]:
-    """What BigFleet has put on a Node."""
-    keys = [*node["metadata"]["labels"], *node["metadata"]["annotations"]]
+    """What BigFleet has put on a Node, apart from what Karpenter copies from its claim."""
+    keys = [*node["metadata"]["labels"], *node["metadata"]["annotations"].keys() - {CLAIM_ANNOTATION}]
     keys += [taint["key"] for taint in node["spec"].get("taints", [])]
     return [key for key in keys if key.startswith("bigfleet.lucy.sh/")] + ["cordon"] * node["spec"].get(
         "unschedulable", 0
@@ -172,7 +173,7 @@ def revert(prod: Cluster) -> None:
         lambda: "unchanged" in prod.kubectl(*apply, stdin=manifest) and generations() == first,
     )
     # A pod with a finalizer does not end, so the scale-down stays in progress.
-    prod.deploy("filler", "git", 2, annotations=PROTECTED)
+    prod.deploy("filler", "git", 2)
     prod.await_pods("filler", 2)
     prod.deploy("small", "git", 2, cpu="500m")
     prod.await_pods("small", 2)
