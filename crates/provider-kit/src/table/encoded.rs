@@ -83,6 +83,20 @@ impl Encoded {
         pb::Machine::decode(&self.bytes[..]).unwrap_or_default()
     }
 
+    /// Decodes only the node class, instance type, zone and capacity type.
+    pub(crate) fn offering(&self) -> (String, String, String, i32) {
+        let Offering { node_class, instance_type, zone, capacity_type } =
+            Offering::decode(&self.bytes[..]).unwrap_or_default();
+        (node_class, instance_type, zone, capacity_type)
+    }
+
+    /// Whether the machine is `slot` with an id and a state. May be false for an equal one that another program encoded.
+    pub(crate) fn is_copy_of(&self, slot: &Self) -> bool {
+        let mut rest = &self.bytes[..];
+        matches!((field(&mut rest), field(&mut rest)), (Ok(Some((1, _))), Ok(Some((2, _)))))
+            && rest == slot.bytes
+    }
+
     /// Decodes the machine into an `Arc`.
     pub(super) fn shared(&self) -> Arc<pb::Machine> {
         Arc::new(self.decode())
@@ -93,6 +107,19 @@ impl Encoded {
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }
+}
+
+/// Some fields of a `Machine`. Its labels and resources, which take most of the time to decode, are skipped.
+#[derive(prost::Message)]
+struct Offering {
+    #[prost(string, tag = "4")]
+    instance_type: String,
+    #[prost(string, tag = "5")]
+    zone: String,
+    #[prost(int32, tag = "6")]
+    capacity_type: i32,
+    #[prost(string, tag = "103")]
+    node_class: String,
 }
 
 /// A field's value, by protobuf wire type.
@@ -205,6 +232,24 @@ mod tests {
         let machine = pb::Machine { host: Some(pb::HostRef::default()), ..pb::Machine::default() };
         let (checked, ..) = Encoded::checked(Encoded::of(&machine).bytes().clone()).unwrap();
         assert_eq!(checked.facts, Facts::of(&machine));
+    }
+
+    #[test]
+    fn the_offering_is_read_without_the_other_fields() {
+        assert_eq!(Encoded::of(&full()).offering(), ("n".into(), "t".into(), "z".into(), 3));
+    }
+
+    #[test]
+    fn a_copy_of_a_slot_differs_only_in_its_id_and_state() {
+        let slot = Encoded::of(&pb::Machine { id: String::new(), state: 0, ..full() });
+        assert!(Encoded::of(&full()).is_copy_of(&slot));
+        for other in [
+            pb::Machine { host: None, ..full() },
+            pb::Machine { price_per_hour: 0.26, ..full() },
+            pb::Machine { last_cluster: String::new(), ..full() },
+        ] {
+            assert!(!Encoded::of(&other).is_copy_of(&slot), "{other:?}");
+        }
     }
 
     /// Validation accepts nothing that the decoder rejects.

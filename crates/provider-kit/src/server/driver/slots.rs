@@ -99,6 +99,14 @@ impl State {
         self.windows.keys().find(|own| own.0 == key.0 && id_prefix(own) == prefix).cloned().unwrap_or(key)
     }
 
+    /// Whether a machine is known to equal the slot of its offering, so that [`Driver::plan_offering`] would do nothing.
+    fn is_current(&self, id: &MachineId, machine: &Encoded) -> bool {
+        let key = machine.offering();
+        self.windows.get(&key).is_some_and(|window| machine.is_copy_of(&window.slot))
+            && id.as_str().rsplit_once('-').is_some_and(|(prefix, _)| prefix == id_prefix(&key))
+            && !self.refused.contains_key(id)
+    }
+
     /// The free slots of an offering, and how many it should have.
     fn free(&self, key: &Key) -> (Vec<MachineId>, usize) {
         let (Some(window), Some(class)) = (self.windows.get(key), self.classes.get(&key.0)) else {
@@ -150,7 +158,7 @@ impl Driver {
                 }
             };
             for (slot, size) in slots {
-                let key = key(&slot.decode());
+                let key = slot.offering();
                 let window = match windows.remove(&key) {
                     Some(old) => {
                         let size = if old.last_create.elapsed() < QUIET { old.size.max(size) } else { size };
@@ -181,7 +189,9 @@ impl Driver {
 
     /// Updates all machines from the catalogue, and adds and removes slots. Returns the number of changes.
     pub(super) async fn reconcile_slots(&self, provider: &Provider) -> Result<usize, NotStored> {
-        let ids = provider.scan(|id, _| Some(id.clone())).await;
+        let ids = provider
+            .scan(|id, it| (!self.state.lock().is_current(id, &it.encoded())).then(|| id.clone()))
+            .await;
         let mut changed = 0;
         for ids in ids.chunks(1024) {
             changed += provider.change_all(ids, |table, at| self.plan_offering(table, &ids[at])).await?;
@@ -190,11 +200,11 @@ impl Driver {
         let mut machines = HashMap::<Key, Vec<MachineId>>::new();
         for (id, state, encoded) in provider.scan(|id, it| Some((id.clone(), it.state(), it.encoded()))).await
         {
-            let machine = encoded.decode();
-            machines.entry(key(&machine)).or_default().push(id.clone());
+            let key = encoded.offering();
             if state != MachineState::Speculative {
-                self.state.lock().in_use.insert(id, machine.node_class);
+                self.state.lock().in_use.insert(id.clone(), key.0.clone());
             }
+            machines.entry(key).or_default().push(id);
         }
         self.recount(provider);
         let (mut missing, mut surplus) = (BTreeMap::new(), Vec::new());
