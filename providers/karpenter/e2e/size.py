@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 """Measures the provider and the shard with many clusters on the EC2 catalogue: size.py BIGFLEET PROVIDER [CLUSTERS].
 
-Each cluster has a real operator, and three NodePools without nodes on a mock API server. All ports are on loopback.
+Each cluster has a real operator, three NodePools without nodes on a mock API server, and Karpenter's metrics with the
+price of every offering. All ports are on loopback.
 """
 
+import csv
 import json
 import os
+import random
 import socket
 import subprocess
 import sys
@@ -21,7 +24,11 @@ Json = dict[str, Any]
 CLUSTER_ID = "bigfleet.lucy.sh/cluster-id"
 GROUP = "karpenter.k8s.aws"
 POOLS = {"general": ["c", "m", "r"], "compute": ["c"], "gpu": ["g", "p"]}
-IDLE_SECONDS = 60
+ZONES = ["us-east-1a", "us-east-1b", "us-east-1c"]
+PRICES = Path(__file__).resolve().parents[3] / "crates/catalogue/data/aws-us-east-1.csv"
+# The provider reads each cluster's prices once in the measured time, and then rebuilds its node classes.
+START_SECONDS = 120
+IDLE_SECONDS = 300
 
 
 def node_pool(name: str) -> Json:
@@ -46,6 +53,22 @@ def capacity_pool(cluster: str, name: str) -> Json:
         "metadata": {"name": name, "uid": name, "resourceVersion": "1"},
         "spec": {"template": {"spec": {"requirements": [requirement]}}},
     }
+
+
+def karpenter_metrics() -> str:
+    """The sizes and prices of all types. In each answer, one spot price in a hundred is 5 % higher."""
+    prefix, lines = "karpenter_cloudprovider_instance_type", []
+    for row in csv.DictReader(line for line in PRICES.read_text().splitlines() if not line.startswith("#")):
+        of_type = f'instance_type="{row["instance_type"]}"'
+        lines.append(f"{prefix}_cpu_cores{{{of_type}}} {row['cpu']}")
+        lines.append(f"{prefix}_memory_bytes{{{of_type}}} {int(row['memory'].removesuffix('Mi')) << 20}")
+        for zone in ZONES:
+            spot = float(row["spot_price"] or 0) * (1.05 if random.random() < 0.01 else 1)
+            for capacity_type, price in ("on-demand", float(row["price"])), ("spot", spot):
+                labels = f'{{capacity_type="{capacity_type}",{of_type},zone="{zone}"}}'
+                lines.append(f"{prefix}_offering_price_estimate{labels} {price}")
+                lines.append(f"{prefix}_offering_available{labels} {int(price > 0)}")
+    return "\n".join(lines)
 
 
 class Clusters(ThreadingHTTPServer):
@@ -73,7 +96,7 @@ class Clusters(ThreadingHTTPServer):
         )
 
     def read(self, cluster: str, path: str) -> Json | None:
-        subnets = [{"zone": f"us-east-1{zone}"} for zone in "abc"]
+        subnets = [{"zone": zone} for zone in ZONES]
         objects: dict[str, Json] = {
             "version": dict.fromkeys(
                 ["buildDate", "compiler", "gitCommit", "gitTreeState", "goVersion", "major", "minor", "platform"], ""
@@ -84,7 +107,7 @@ class Clusters(ThreadingHTTPServer):
             "kube-system": {"apiVersion": "v1", "kind": "Namespace", "metadata": {"uid": cluster}},
         }
         last = path.rsplit("/", 1)[-1]
-        if last in objects or not last.endswith("s") or last == "metrics":
+        if last in objects or not last.endswith("s"):
             return objects.get(last)
         items = {
             "nodepools": lambda: [node_pool(name) for name in POOLS],
@@ -97,14 +120,19 @@ class Handler(BaseHTTPRequestHandler):
     server: Clusters
 
     def answer(self, body: Json | None) -> None:
-        text = json.dumps(body or {"kind": "Status", "status": "Failure", "reason": "NotFound", "code": 404}).encode()
-        self.send_response(200 if body else 404)
-        self.send_header("content-length", str(len(text)))
+        missing = {"kind": "Status", "status": "Failure", "reason": "NotFound", "code": 404}
+        self.send(200 if body else 404, json.dumps(body or missing).encode())
+
+    def send(self, status: int, body: bytes) -> None:
+        self.send_response(status)
+        self.send_header("content-length", str(len(body)))
         self.end_headers()
-        self.wfile.write(text)
+        self.wfile.write(body)
 
     def do_GET(self) -> None:
         path, _, query = self.path.partition("?")
+        if path.endswith("/metrics"):
+            return self.send(200, karpenter_metrics().encode())
         if "watch=true" not in query:
             return self.answer(self.server.read(path.split("/")[1], path))
         self.send_response(200)
@@ -170,7 +198,7 @@ def measure(bigfleet: Path, executable: Path, count: int, processes: list[subpro
         flags += ["--pod-demand", "--pools=required", "--metrics-addr=0", "--leader-elect=false"]
         start(cluster, bigfleet, "operator", "--karpenter-service=kube-system/karpenter:8080", *flags)
     await_metric(metrics, "bigfleet_shard_active_sessions", count)
-    time.sleep(IDLE_SECONDS / 2)
+    time.sleep(START_SECONDS)
     programs = {"provider": provider, "shard": shard}
     before = {name: cpu_seconds(process) for name, process in programs.items()}
     time.sleep(IDLE_SECONDS)
