@@ -1,5 +1,6 @@
 //! One cluster: what is known of its NodePools and NodeClaims, and what that means for BigFleet.
 
+mod catalogue;
 mod follow;
 mod launches;
 mod report;
@@ -27,6 +28,8 @@ const CONCURRENT_WRITES: usize = 32;
 pub(crate) struct Cluster {
     pub(crate) id: String,
     pub(crate) view: Mutex<View>,
+    /// Where both are needed, `view` is locked first.
+    cache: Mutex<catalogue::Cache>,
     settings: Arc<Settings>,
     /// The client, or why there is none. It changes with each tunnel.
     api: watch::Sender<Result<Api, String>>,
@@ -67,6 +70,7 @@ impl Cluster {
         Self {
             id: id.to_owned(),
             view: Mutex::default(),
+            cache: Mutex::default(),
             settings,
             api: watch::Sender::new(Err(String::new())),
             apis: Mutex::default(),

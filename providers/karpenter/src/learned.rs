@@ -40,8 +40,9 @@ fn reserved_claims(claims: &BTreeMap<String, Claim>, place: &[String; 2]) -> usi
 }
 
 impl Learned {
-    pub(crate) fn set_market(&mut self, market: Market, lists: &Lists) {
-        for (name, size) in market.sizes.iter().filter(|(name, _)| lists.get(true, name).is_none()) {
+    pub(crate) fn set_market(&mut self, mut market: Market, lists: &Lists) {
+        let sizes = std::mem::take(&mut market.sizes);
+        for (name, size) in sizes.iter().filter(|(name, _)| lists.get(true, name).is_none()) {
             if !self.types.contains_key(name)
                 && let Some(mut entry) = lists.guess(name, size)
             {
@@ -78,8 +79,13 @@ impl Learned {
         self.full.insert(place.clone(), (reserved_claims(claims, &place), Instant::now()));
     }
 
+    /// Each one's type and zone.
+    pub(crate) fn full_reservations(&self) -> impl Iterator<Item = &[String; 2]> {
+        self.full.keys()
+    }
+
     pub(crate) fn is_full(&self, instance_type: &str, zone: &str) -> bool {
-        self.full.keys().any(|place| *place == [instance_type, zone])
+        self.full_reservations().any(|place| *place == [instance_type, zone])
     }
 
     /// Forgets the reservations that may have room again. Returns whether there were any. `freed` is when a reserved host of any

@@ -1,6 +1,7 @@
 //! The sizes, prices and stock that Karpenter for AWS exports as metrics.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bigfleet_catalogue::karpenter::Service;
@@ -29,10 +30,10 @@ pub(crate) struct Quote {
 #[derive(Debug)]
 pub(crate) struct Market {
     /// For each instance type, by zone and capacity type.
-    quotes: HashMap<String, Vec<(String, CapacityType, Quote)>>,
-    /// The CPUs and memory of each instance type.
+    quotes: HashMap<String, Vec<(Arc<str>, CapacityType, Quote)>>,
+    /// The CPUs and memory of each instance type. `Learned` takes them.
     pub(crate) sizes: HashMap<String, Resources>,
-    read: Instant,
+    pub(crate) read: Instant,
 }
 
 /// A line of a metric, without its name.
@@ -66,14 +67,16 @@ impl Market {
     /// `None` if the metrics have no price.
     pub(crate) fn parse(metrics: &str) -> Option<Self> {
         let samples = |name| Sample::all(metrics, name).filter_map(Sample::of_offering);
-        let mut quotes = HashMap::<String, Vec<_>>::new();
+        let (mut quotes, mut zones) = (HashMap::<String, Vec<_>>::new(), HashMap::<_, Arc<str>>::new());
         for (instance_type, zone, capacity_type, price) in samples(PRICE) {
             let quote = Quote { price, is_available: true };
-            quotes.entry(instance_type.to_owned()).or_default().push((zone.to_owned(), capacity_type, quote));
+            let zone = Arc::clone(zones.entry(zone).or_insert_with(|| zone.into()));
+            quotes.entry(instance_type.to_owned()).or_default().push((zone, capacity_type, quote));
         }
+        quotes.values_mut().for_each(Vec::shrink_to_fit);
         for (instance_type, zone, capacity_type, available) in samples(AVAILABLE) {
             let all = quotes.get_mut(instance_type).into_iter().flatten();
-            for (.., quote) in all.filter(|(own, kind, _)| own == zone && *kind == capacity_type) {
+            for (.., quote) in all.filter(|(own, kind, _)| **own == *zone && *kind == capacity_type) {
                 quote.is_available = available > 0.0;
             }
         }
@@ -119,6 +122,6 @@ impl Market {
         capacity_type: CapacityType,
     ) -> Option<Quote> {
         let mut all = self.quotes.get(instance_type)?.iter();
-        all.find(|(own, kind, _)| own == zone && *kind == capacity_type).map(|(.., quote)| *quote)
+        all.find(|(own, kind, _)| **own == *zone && *kind == capacity_type).map(|(.., quote)| *quote)
     }
 }

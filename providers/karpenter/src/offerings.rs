@@ -1,6 +1,7 @@
 //! What a NodePool can launch: the instance types, zones and capacity types that it and its node class allow.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 use bigfleet_catalogue::Entry;
 use bigfleet_catalogue::karpenter::{
@@ -17,7 +18,7 @@ use crate::lists::Lists;
 use crate::market::Market;
 use crate::risk;
 use crate::sizing::{Family, Sizing, with};
-use crate::slots::Type;
+use crate::slots::{Type, kind};
 
 const OS: &str = "kubernetes.io/os";
 const WINDOWS_BUILD: &str = "node.kubernetes.io/windows-build";
@@ -40,6 +41,20 @@ pub(crate) struct Recipe<'a> {
     zones_in_use: BTreeSet<&'a str>,
     /// The share of its spot CPUs that were interrupted in a month before its takeover.
     pub(crate) risk_baseline: f64,
+}
+
+/// A copy of what a recipe is made of. Recipes with equal inputs have equal offerings.
+#[derive(PartialEq)]
+pub(crate) struct Inputs {
+    pool: Value,
+    class: Value,
+    learned_types: BTreeMap<String, Entry>,
+    full_reservations: Vec<[String; 2]>,
+    /// When the market was read.
+    market: Option<Instant>,
+    claims: Vec<Claim>,
+    zones_in_use: Vec<String>,
+    risk_baseline: f64,
 }
 
 /// The region of a zone such as `us-east-1a`, `us-east-1-bos-1a` or Azure's `eastus-1`.
@@ -92,6 +107,32 @@ impl<'a> Recipe<'a> {
             claims,
             zones_in_use,
             risk_baseline,
+        }
+    }
+
+    pub(crate) fn inputs(&self) -> Inputs {
+        // Every field is named, so that a new one cannot be forgotten. The omitted ones are constant or derived.
+        let Self {
+            pool,
+            class,
+            lists: _,
+            learned,
+            market,
+            requirements: _,
+            sizing: _,
+            claims,
+            zones_in_use,
+            risk_baseline,
+        } = self;
+        Inputs {
+            pool: pool.object().clone(),
+            class: (*class).clone(),
+            learned_types: learned.types.clone(),
+            full_reservations: learned.full_reservations().cloned().collect(),
+            market: market.map(|market| market.read),
+            claims: claims.values().map(|claim| (*claim).clone()).collect(),
+            zones_in_use: zones_in_use.iter().map(|zone| (*zone).to_owned()).collect(),
+            risk_baseline: *risk_baseline,
         }
     }
 
@@ -213,7 +254,7 @@ impl<'a> Recipe<'a> {
             let all = zones.iter().flat_map(|zone| capacity_types.iter().map(move |kind| (*zone, *kind)));
             let offers = all
                 .filter_map(|(zone, kind)| Some((zone, kind, self.price(&entry.instance_type, zone, kind)?)));
-            types.push(Type { entry, offers: offers.collect() });
+            types.push(Type { entry, kind: kind(entry), offers: offers.collect() });
         }
         let limit = self.pool.annotation(RISK).and_then(parse_risk);
         risk::restrict(&mut types, self.lists, limit.unwrap_or(self.risk_baseline));

@@ -3,24 +3,19 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bigfleet_catalogue::karpenter::NodePool;
 use bigfleet_provider_kit::backend::Error;
 use bigfleet_provider_kit::single_use::{
     Catalogue, Events, Host, Listing, NodeClass, Platform, Tags, Tunnel, Tunnels, Unlisted,
 };
-use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
+use bigfleet_provider_kit::{Blob, Operation, async_trait};
 use bigfleet_types::ClusterId;
 use tokio::time::sleep;
 
 use crate::Settings;
 use crate::api::{self, Api};
-use crate::cluster::{Cluster, Link, View};
+use crate::cluster::{Cluster, Link};
 use crate::clusters::Clusters;
-use crate::offerings::Recipe;
-use crate::slots::{Ranking, fair_share};
-
-/// A shard tells an operator of at most 8,192 pairs of an instance type and a capacity type.
-const MOST_TYPES_IN_A_CLUSTER: usize = 4000;
+use crate::slots::fair_share;
 
 pub(crate) struct Karpenter {
     clusters: Clusters,
@@ -70,80 +65,19 @@ impl Tunnels for Karpenter {
     }
 }
 
-/// An entry that covers no slot, so that it only appears in `doctor`.
-fn notice(class: &str, reason: String) -> Unavailable {
-    let mut entry = Unavailable::node_class(class, reason);
-    entry.instance_types = vec!["other types".to_owned()];
-    entry
-}
-
-/// What users must be told about a pool that is BigFleet's.
-fn problems(cluster: &Cluster, view: &View, pool: NodePool<'_>, recipe: &Recipe<'_>) -> Vec<Unavailable> {
-    let (name, class) = (pool.name(), pool.node_class(&cluster.id));
-    let mut all =
-        Vec::from_iter(cluster.obstacle(view, pool, recipe).map(|why| Unavailable::node_class(&class, why)));
-    let notices = cluster.unadoptable(view, name, recipe).into_iter().chain(view.warnings(name, recipe));
-    all.extend(notices.map(|why| notice(&class, why)));
-    all
-}
-
-/// The node classes of these clusters, within a budget of free slots. `finish` gets each one as soon as it is complete.
-pub(crate) fn catalogue(
-    clusters: &[(&Cluster, &View)],
-    max_slots: usize,
-    finish: fn(&mut NodeClass),
-) -> Catalogue {
-    let (mut catalogue, mut classes) = (Catalogue::default(), Vec::new());
-    for &(cluster, view) in clusters {
-        let mut own = Vec::new();
-        for pool in view.annotated() {
-            let recipe = cluster.recipe(view, pool);
-            let types = cluster.check(pool, view).and_then(|()| {
-                catalogue.unavailable.extend(problems(cluster, view, pool, &recipe));
-                recipe.types()
-            });
-            match types {
-                Ok(types) => own.push((Ranking::new(types, |name| recipe.is_in_use(name)), recipe)),
-                Err(why) => {
-                    catalogue.unavailable.push(Unavailable::node_class(pool.node_class(&cluster.id), why))
-                }
-            }
-        }
-        let most_types = fair_share(own.iter().map(|(ranking, _)| ranking.len()), MOST_TYPES_IN_A_CLUSTER);
-        classes.extend(own.into_iter().map(|(ranking, recipe)| (ranking, recipe, &cluster.id, most_types)));
-    }
-    let slots = fair_share(classes.iter().map(|(ranking, ..)| ranking.demand()), max_slots);
-    for (ranking, recipe, cluster, most_types) in &classes {
-        let (mut class, chosen) = (recipe.node_class(cluster), ranking.within(slots, *most_types));
-        if chosen.len() < ranking.len() {
-            let why = format!(
-                "only {} of {} instance types are offered, the cheapest of each shape first; narrow the NodePools, or raise --max-slots",
-                chosen.len(),
-                ranking.len()
-            );
-            catalogue.unavailable.push(notice(&class.name, why));
-        }
-        for (one, window) in chosen {
-            let allocatable = recipe.allocatable(one.entry);
-            for offer in &one.offers {
-                let mut offering = recipe.offering((one.entry, &allocatable), *offer);
-                offering.free_slots = Some(window);
-                class.offerings.push(offering);
-            }
-        }
-        finish(&mut class);
-        catalogue.node_classes.push(class);
-    }
-    catalogue
-}
-
 #[async_trait]
 impl Platform for Karpenter {
     async fn catalogue(&self) -> Result<Catalogue, Error> {
         let clusters = self.clusters.list();
-        let views = Vec::from_iter(clusters.iter().map(|cluster| cluster.view.lock()));
-        let both = Vec::from_iter(clusters.iter().zip(&views).map(|(cluster, view)| (&**cluster, &**view)));
-        Ok(catalogue(&both, self.clusters.settings.max_slots, NodeClass::compact))
+        // All stay locked, because a pool that appeared after the slots were divided would exceed the budget.
+        let views = Vec::from_iter(clusters.iter().map(|cluster| (cluster, cluster.view.lock())));
+        let demands = views.iter().flat_map(|(cluster, view)| cluster.slot_demands(view));
+        let slots = fair_share(demands, self.clusters.settings.max_slots);
+        let mut catalogue = Catalogue::default();
+        for (cluster, view) in &views {
+            cluster.add_to(&mut catalogue, view, slots, NodeClass::compact);
+        }
+        Ok(catalogue)
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, Error> {

@@ -10,7 +10,7 @@ use bigfleet_types::CapacityType;
 
 use crate::claim::{Claim, RISK, parse_risk};
 use crate::lists::Lists;
-use crate::slots::{Type, kind};
+use crate::slots::Type;
 
 pub(crate) const HOURS_PER_MONTH: f64 = 730.0;
 /// For a type that the catalogue says nothing about: the worst of the Spot Advisor's bands.
@@ -59,12 +59,12 @@ fn stands_in(safe: &Entry, risky: &Entry) -> bool {
 pub(crate) fn restrict(types: &mut [Type<'_>], lists: &Lists, limit: f64) {
     let is_safe = |entry: &Entry, zone: &str| of_type(lists, &entry.instance_type, zone) <= limit + 1e-6;
     let mut safe = BTreeMap::<_, Vec<(&str, &Entry)>>::new();
-    for Type { entry, offers } in &*types {
+    for Type { entry, kind, offers } in &*types {
         let zones = offers.iter().filter(|offer| offer.1 == CapacityType::Spot && is_safe(entry, offer.0));
-        safe.entry(kind(entry)).or_default().extend(zones.map(|offer| (offer.0, *entry)));
+        safe.entry(kind.clone()).or_default().extend(zones.map(|offer| (offer.0, *entry)));
     }
-    for Type { entry, offers } in types {
-        let others = &safe[&kind(entry)];
+    for Type { entry, kind, offers } in types {
+        let others = &safe[kind];
         offers.retain(|(zone, capacity_type, _)| {
             *capacity_type != CapacityType::Spot
                 || is_safe(entry, zone)

@@ -16,12 +16,15 @@ const PREFERRED_SLOTS: usize = 5;
 /// An instance type of a NodePool.
 pub(crate) struct Type<'a> {
     pub(crate) entry: &'a Entry,
+    pub(crate) kind: Kind,
     /// Each zone with a capacity type and the price in dollars an hour.
     pub(crate) offers: Vec<(&'a str, CapacityType, f64)>,
 }
 
 /// What makes one type unable to stand in for another of its size. Ordinary types sort first.
-pub(crate) fn kind(entry: &Entry) -> ([bool; 4], String, [String; 3]) {
+pub(crate) type Kind = ([bool; 4], String, [String; 3]);
+
+pub(crate) fn kind(entry: &Entry) -> Kind {
     let label = |key: &str| entry.label(key).unwrap_or_default().into_owned();
     let of_aws = |name: &str| label(&[AWS_PREFIX, name].concat());
     let specialities = [
@@ -34,15 +37,22 @@ pub(crate) fn kind(entry: &Entry) -> ([bool; 4], String, [String; 3]) {
 }
 
 /// A kind and a size. Ordinary and small types sort first.
-fn shape(entry: &Entry) -> impl Ord + use<> {
-    let (specialities, architecture, devices) = kind(entry);
+fn shape(Type { entry, kind, .. }: &Type<'_>) -> impl Ord + use<> {
+    let (specialities, architecture, devices) = kind.clone();
     (specialities, (entry.resources.get("cpu"), entry.resources.get("memory")), architecture, devices)
 }
 
 /// The types of a node class, with the most useful first.
 pub(crate) struct Ranking<'a> {
-    types: Vec<Type<'a>>,
-    /// How many of them are in use, reserved or the cheapest of their shape.
+    pub(crate) types: Vec<Type<'a>>,
+    pub(crate) demand: Demand,
+}
+
+/// The slots that the types of a ranking could use.
+pub(crate) struct Demand {
+    /// The number of offerings of each type.
+    offerings: Vec<usize>,
+    /// How many types are in use, reserved or the cheapest of their shape.
     preferred: usize,
 }
 
@@ -52,44 +62,46 @@ impl<'a> Ranking<'a> {
         types.sort_by_key(|one| one.entry.price);
         let (mut seen, mut ranked) = (BTreeMap::new(), Vec::new());
         for one in types {
-            let cheaper: &mut usize = seen.entry(shape(one.entry)).or_default();
+            let cheaper: &mut usize = seen.entry(shape(&one)).or_default();
             *cheaper += 1;
             let is_reserved = one.offers.iter().any(|offer| offer.1 == CapacityType::Reserved);
             let rank = if is_reserved || is_in_use(&one.entry.instance_type) { 0 } else { *cheaper };
-            ranked.push(((rank, shape(one.entry)), one));
+            ranked.push(((rank, shape(&one)), one));
         }
         ranked.sort_by(|a, b| a.0.cmp(&b.0));
         let preferred = ranked.iter().filter(|((rank, _), _)| *rank <= 1).count();
-        Self { types: ranked.into_iter().map(|(_, one)| one).collect(), preferred }
+        let types = Vec::from_iter(ranked.into_iter().map(|(_, one)| one));
+        let offerings = types.iter().map(|one| one.offers.len()).collect();
+        Self { types, demand: Demand { offerings, preferred } }
+    }
+}
+
+impl Demand {
+    pub(crate) fn types(&self) -> usize {
+        self.offerings.len()
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.types.len()
+    pub(crate) fn slots(&self) -> usize {
+        let slots =
+            |(at, count): (usize, &usize)| count * if at < self.preferred { PREFERRED_SLOTS } else { 1 };
+        self.offerings.iter().enumerate().map(slots).sum()
     }
 
-    /// The slots that it could use.
-    pub(crate) fn demand(&self) -> usize {
-        let slots = |(at, one): (usize, &Type<'_>)| {
-            one.offers.len() * if at < self.preferred { PREFERRED_SLOTS } else { 1 }
-        };
-        self.types.iter().enumerate().map(slots).sum()
-    }
-
-    /// At least one type and at most `most_types`, each with the free slots of each of its offerings.
-    pub(crate) fn within(&self, mut slots: usize, most_types: usize) -> Vec<(&Type<'a>, usize)> {
-        let mut chosen = Vec::new();
-        for one in &self.types {
-            if !chosen.is_empty() && (one.offers.len() > slots || chosen.len() >= most_types) {
+    /// The free slots for each offering of the first types: of at least one type, and at most `most_types`.
+    pub(crate) fn within(&self, mut slots: usize, most_types: usize) -> Vec<usize> {
+        let mut windows = Vec::new();
+        for &count in &self.offerings {
+            if !windows.is_empty() && (count > slots || windows.len() >= most_types) {
                 break;
             }
-            slots = slots.saturating_sub(one.offers.len());
-            chosen.push((one, 1));
+            slots = slots.saturating_sub(count);
+            windows.push(1);
         }
-        for (one, window) in chosen.iter_mut().take(self.preferred) {
-            let Some(left) = slots.checked_sub(one.offers.len() * (PREFERRED_SLOTS - 1)) else { break };
+        for (count, window) in self.offerings.iter().zip(&mut windows).take(self.preferred) {
+            let Some(left) = slots.checked_sub(count * (PREFERRED_SLOTS - 1)) else { break };
             (slots, *window) = (left, PREFERRED_SLOTS);
         }
-        chosen
+        windows
     }
 }
 

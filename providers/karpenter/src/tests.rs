@@ -1,5 +1,7 @@
 //! The catalogue and the hosts that follow from a cluster's objects. `e2e/story.py` tests the rest beside Karpenter.
 
+mod cache;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -9,12 +11,12 @@ use bigfleet_provider_kit::{Blob, pb};
 use bigfleet_types::CapacityType;
 use serde_json::{Value, json};
 
+use crate::Settings;
 use crate::choice::Choice;
 use crate::claim::{self, Claim};
 use crate::cluster::{Cluster, View};
 use crate::lists::Lists;
 use crate::market::Market;
-use crate::{Settings, platform};
 
 const LONG_AGO: &str = "2020-01-01T00:00:00Z";
 
@@ -54,8 +56,14 @@ fn of_types(types: &[&str]) -> View {
     view(&[is_in("node.kubernetes.io/instance-type", types)], &json!({}))
 }
 
+fn catalogue_of(cluster: &Cluster, view: &View, slots: usize) -> Catalogue {
+    let mut catalogue = Catalogue::default();
+    cluster.add_to(&mut catalogue, view, slots, |_| ());
+    catalogue
+}
+
 fn catalogue(view: &View) -> Catalogue {
-    platform::catalogue(&[(&cluster(), view)], 60_000, |_| ())
+    catalogue_of(&cluster(), view, 60_000)
 }
 
 fn offerings(view: &View) -> Vec<Offering> {
@@ -96,14 +104,14 @@ fn a_tight_budget_keeps_an_expensive_type_that_is_reserved() {
     let mut view = view(&[is_in("karpenter.sh/capacity-type", &["on-demand", "reserved"])], &json!({}));
     view.classes.get_mut("web").unwrap().as_mut().unwrap()["status"]["capacityReservations"] =
         json!([{"instanceType": "c6in.large", "availabilityZone": "us-east-1b"}]);
-    let catalogue = platform::catalogue(&[(&cluster(), &view)], 400, |_| ());
+    let catalogue = catalogue_of(&cluster(), &view, 400);
     assert!(catalogue.node_classes[0].offerings.iter().any(|it| it.capacity_type == CapacityType::Reserved));
 }
 
 #[test]
 fn a_tight_budget_keeps_every_ordinary_size_and_says_what_it_cuts() {
     let view = view(&[is_in("karpenter.sh/capacity-type", &["on-demand"])], &json!({}));
-    let catalogue = platform::catalogue(&[(&cluster(), &view)], 400, |_| ());
+    let catalogue = catalogue_of(&cluster(), &view, 400);
     let offerings = &catalogue.node_classes[0].offerings;
     assert!(offerings.iter().map(|it| it.free_slots.unwrap()).sum::<usize>() <= 400);
     for name in ["c6a.large", "m6a.48xlarge", "r6g.4xlarge"] {
@@ -132,7 +140,7 @@ fn karpenters_prices_replace_the_built_in_ones_and_the_users_replace_those() {
     assert!(reasons(&catalogue(&view)).contains("is priced as in us-east-1"));
     view.learned.market = Some(market(&[("m5.large", "a", 0.04), ("m5.large", "b", 0.0)], ""));
     let own = cluster_with("name,cpu,memory,spot_price\nm5.large,2,8Gi,0.02\n");
-    let listed = platform::catalogue(&[(&own, &view)], 100, |_| ()).node_classes.remove(0).offerings;
+    let listed = catalogue_of(&own, &view, 100).node_classes.remove(0).offerings;
     assert_eq!((listed.len(), listed[0].price_per_hour, &*listed[0].allocatable["pods"]), (1, 0.02, "29"));
     let [offering] = &offerings(&view)[..] else { panic!("{:?}", offerings(&view)) };
     assert_eq!((&*offering.zone, offering.price_per_hour), ("us-east-1a", 0.04));
@@ -143,9 +151,7 @@ fn karpenters_prices_replace_the_built_in_ones_and_the_users_replace_those() {
 #[test]
 fn a_price_list_with_one_type_leaves_the_others() {
     let own = cluster_with("name,cpu,memory,price\nr99g.large,2,16Gi,0.1\n");
-    let class = platform::catalogue(&[(&own, &of_types(&["m5.large", "r99g.large"]))], 100, |_| ())
-        .node_classes
-        .remove(0);
+    let class = catalogue_of(&own, &of_types(&["m5.large", "r99g.large"]), 100).node_classes.remove(0);
     assert_eq!(
         BTreeSet::from_iter(class.offerings.iter().map(|it| &*it.instance_type)),
         ["m5.large", "r99g.large"].into()
@@ -251,7 +257,7 @@ fn a_node_on_aks_has_its_reservations() {
     view.pools.get_mut("web").unwrap()["spec"]["template"]["spec"]["nodeClassRef"]["kind"] =
         "AKSNodeClass".into();
     let own = cluster_with("name,cpu,memory,price\nStandard_D4s_v5,4,16Gi,0.19\n");
-    let class = platform::catalogue(&[(&own, &view)], 100, |_| ()).node_classes.remove(0);
+    let class = catalogue_of(&own, &view, 100).node_classes.remove(0);
     let allocatable = &class.offerings[0].allocatable;
     assert_eq!((&*allocatable["cpu"], &*allocatable["pods"]), ("3860m", "250"));
 }
@@ -343,7 +349,7 @@ fn a_riskier_spot_type_than_the_pools_own_is_offered_only_on_request_or_without_
     let prices = "instance_type,capacity_type,price,cpu,memory,interruption_probability\n\
         own,spot,0.05,2,8Gi,0.0001\nrisky,spot,0.02,2,8Gi,0.0003\nhuge,spot,0.9,64,256Gi,0.0003\n";
     let spot = |view: &View| {
-        let catalogue = platform::catalogue(&[(&cluster_with(prices), view)], 60_000, |_| ());
+        let catalogue = catalogue_of(&cluster_with(prices), view, 60_000);
         let offerings = catalogue.node_classes[0].offerings.iter();
         (
             Vec::from_iter(BTreeSet::from_iter(offerings.map(|it| it.instance_type.clone()))).join(" "),

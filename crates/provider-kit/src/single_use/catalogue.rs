@@ -1,6 +1,6 @@
 //! What a platform can launch: node classes and their offerings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{CapacityType, ClusterId};
@@ -119,6 +119,18 @@ impl NodeClass {
     pub fn compact(&mut self) {
         if let Ok(slots) = self.encoded_slots() {
             (self.compacted, self.offerings) = (slots, Vec::new());
+        }
+    }
+
+    /// Lets compacted offerings use the memory of equal ones in `earlier`. The kit keeps those, so a platform that builds a
+    /// large catalogue again would otherwise need its memory twice.
+    pub fn share_memory_with(&mut self, earlier: &Self) {
+        let known: HashMap<_, _> =
+            earlier.compacted.iter().map(|(slot, _)| (&slot.bytes()[..], slot)).collect();
+        for (slot, _) in &mut self.compacted {
+            if let Some(equal) = known.get(&slot.bytes()[..]) {
+                slot.clone_from(equal);
+            }
         }
     }
 

@@ -113,3 +113,15 @@ fn a_compacted_node_class_has_the_same_slots() {
     class.compact();
     assert_eq!((class.slots().unwrap(), class.offerings.len()), (slots, 0));
 }
+
+#[test]
+fn a_node_class_that_shares_memory_keeps_its_own_slots() {
+    let mut earlier = world().lock().catalogue.node_classes.remove(0);
+    let mut class = earlier.clone();
+    class.offerings[0].price_per_hour = 2.0;
+    let slots = class.slots().unwrap();
+    earlier.compact();
+    class.compact();
+    class.share_memory_with(&earlier);
+    assert_eq!(class.slots().unwrap(), slots);
+}
